@@ -3,7 +3,7 @@
 use crate::table::date::DateOrder;
 use crate::table::notation::{Dialect, Evidence, Notation};
 use crate::table::source::{Grid, NUMERIC};
-use crate::table::{CellFormat, Error, Options, Row, Source, header, limits, table};
+use crate::table::{CellFormat, Error, Options, Row, Source, header, limits, mapped};
 
 /// A sheet, or a text file split at one separator.
 #[derive(Debug)]
@@ -16,7 +16,7 @@ impl RawTable {
     /// The file is unreadable, empty or over a limit.
     pub fn candidates(source: &Source, options: &Options) -> Result<Vec<Self>, Error> {
         let mut tables = Vec::new();
-        for grid in table::grids(source, options)? {
+        for grid in mapped::grids(source, options)? {
             match grid {
                 Grid::Text { encoding, .. } => tables.extend(
                     header::SEPARATORS
