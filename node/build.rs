@@ -15,7 +15,7 @@ const DEFINITION: [&str; 7] = [
     "../actors/types/src",
     "../cluster/port/src",
     "../cluster/tests/frozen",
-    "tests/kit/src/frozen",
+    "tests/frozen",
 ];
 
 /// FNV-1a, which unlike the standard hasher is the same in every toolchain.

@@ -1,4 +1,4 @@
-//! Tests that encodings on disk and between nodes stay as recorded in `tests/kit/src/frozen/`.
+//! Tests that encodings on disk and between nodes stay as recorded in `tests/frozen/`.
 
 use std::path::Path;
 
@@ -39,7 +39,7 @@ impl Added {
     }
 
     fn check(&self, of: &str) {
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/kit/src/frozen");
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/frozen");
         self.0.check(&folder.join(of), FEATURE_LEVEL);
     }
 }

@@ -1,5 +1,5 @@
 //! Checks the encodings of rows that only the daemon reads, and of messages between daemons,
-//! against their descriptions in `tests/kit/src/frozen/`.
+//! against their descriptions in `tests/frozen/`.
 
 use std::path::Path;
 
@@ -34,6 +34,6 @@ fn checkpoints_secrets_and_messages_keep_their_encodings() {
     let listing = add::<ChunkIndex>(listing, "Passages");
     let listing = add::<SipMessages>(listing, "SipMessages");
     let listing = add::<AttachmentRequest>(listing, "AttachmentRequest");
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/kit/src/frozen");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/frozen");
     listing.check(&folder, FEATURE_LEVEL);
 }

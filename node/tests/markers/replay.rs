@@ -61,7 +61,7 @@ async fn live_floor(fixture: &Fixture) -> (String, BTreeSet<String>) {
         let chats =
             chats.iter().filter(|one| one.channel == "chat" && matches!(one.state.as_str(), "waiting" | "offered"));
         let rows = agents
-            .map(|one| format!("{} {} {:?}", one.id, one.state, one.call))
+            .map(|one| format!("{} {} {:?}", one.id, one.state, one.call.as_deref()))
             .chain(calls.map(|one| format!("{} {:?}", one.id, one.queue)))
             .chain(chats.map(|one| format!("{} {:?}", one.id, Some(&one.queue))));
         return (format!("at={}", at.rfc3339()), rows.collect());
