@@ -6,7 +6,7 @@ import { stageOf } from '../desk/stage.js';
 import { describe, mayAutoAnswer, refresh, store, warn } from '../desk/store.js';
 import { say } from '../say.js';
 import { emit, hostOrigin } from './frame.js';
-/** @import { Call } from '../../embed/embed.js' */
+/** @import { Call } from './embed.js' */
 /** @import { Desk } from '../desk/types.js' */
 
 /** The last report outlives a reload, or a screen pop that navigates the host page would repeat forever. */

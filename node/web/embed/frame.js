@@ -1,6 +1,6 @@
 // The embedded desktop's contact with other windows: its host page and its login popup.
 
-/** @import { Events } from '../../embed/embed.js' */
+/** @import { Events } from './embed.js' */
 
 const POPUP = '/agent/embed/login';
 export const POPUP_FORM = `/login/popup?next=${POPUP}`;
