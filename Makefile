@@ -35,7 +35,7 @@ DEMO_DIR ?= $(or $(XDG_STATE_HOME),$(HOME)/.local/state)/strowger/demo
 demo: ## Run three local nodes with live calls and the console
 	@packaging/setup.sh demo
 	@[ -e "$(OUT)/debug/strowgerd" ] || \
-	    echo "compiling the programs for the first time (about 11 minutes on two cores)" >&2
+	    echo "compiling the programs for the first time (about 8 minutes on two cores)" >&2
 	$(BUILD_DEBUG)
 	$(OUT)/debug/strowgerd demo --dir "$(DEMO_DIR)" $(DEMO_ARGS)
 
@@ -53,7 +53,7 @@ endif
 
 build: ## Build optimised binaries in target/release
 	@[ -n "$(TUNED)" ] || [ -e "$(RELEASE)/strowgerd" ] || \
-	    echo "compiling the programs for the first time (about 45 minutes on two cores, with RocksDB)" >&2
+	    echo "compiling the programs for the first time (about 30 minutes on two cores, with RocksDB)" >&2
 	$(BUILD)
 
 PREFIX ?= $(if $(filter 0,$(shell id -u)),/usr/local,$(HOME)/.local)
