@@ -11,8 +11,6 @@ use serde::{Deserialize, Serialize};
 
 macro_rules! wire_strings {
     ($($(#[$doc:meta])+ $name:ident,)+) => {
-        /// The names of these types. OpenAPI describes them as plain strings.
-        pub const NAMES: &[&str] = &[$(stringify!($name)),+];
         $(
             $(#[$doc])+
             #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
