@@ -2,7 +2,7 @@
 
 Usage: generate.py [WAV ...]
 
-A file's text is in the `words` file beside it. Without arguments, the missing files are made.
+A file's text is in the `words` file beside it. Without arguments, it generates the missing files.
 """
 
 import io

@@ -1,4 +1,4 @@
-// Reloads the page if one of its modules fails to load, as when the network changes or the node dies meanwhile.
+// Reloads the page if one of its modules fails to load, as when the network changes or the node fails meanwhile.
 // The browser would leave it blank.
 
 {

@@ -3,7 +3,7 @@
 #
 #   packaging/build/conda.sh PREFIX SPEC ...
 #
-# Exits with 3 if neither program is on the PATH. The installer's output goes to PREFIX.log.
+# Exits with 3 if neither is on the PATH. The installer's output goes to PREFIX.log.
 set -euo pipefail
 
 [ $# -ge 2 ] || { echo "usage: packaging/build/conda.sh PREFIX SPEC ..." >&2; exit 2; }

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Prints the commit that `make bench` measures: the last one that could have changed the binaries.
 #
-# Other documents count, because the binaries embed some of them.
+# Other docs count, because the binaries embed some of them.
 set -euo pipefail
 
 git log -1 --format=%H -- . ':!tests' ':(exclude,glob)*.md' ':!docs/internals' \

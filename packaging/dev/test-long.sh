@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the parts of `make test-long` that have a matching test, and sums them up.
+# Runs the parts of `make test-long` that have a matching test, and prints a summary.
 #
 #   packaging/dev/test-long.sh WORD PART ...
 set -euo pipefail

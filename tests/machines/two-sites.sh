@@ -2,7 +2,7 @@
 # The network of a two-site cluster, in namespaces named NAME-*. The caller's namespace becomes the
 # phones' network, so it must be a private one.
 #
-#   two-sites.sh NAME DIR up PID        builds it, for as long as process PID lives
+#   two-sites.sh NAME DIR up PID        builds it, and tears it down when process PID exits
 #   two-sites.sh NAME DIR down
 #   two-sites.sh NAME DIR power-off N   also kills every process of machine N
 #   two-sites.sh NAME DIR power-on N

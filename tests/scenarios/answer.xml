@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- An agent's device or a trunk's far end: rings, answers, talks for as long as the run says (300 ms), hangs up. -->
+<!-- An agent's device or a trunk's far end: rings, answers, talks for the configured time (300 ms), hangs up. -->
 <scenario name="answer">
   <recv request="INVITE" rrs="true">
     <action><ereg regexp=".*" search_in="hdr" header="Contact:" assign_to="contact"/></action>
@@ -42,9 +42,9 @@
       a=rtpmap:0 PCMU/8000
     ]]>
   </send>
-  <!-- A caller that is slow to read the answer repeats its INVITE. SIPp repeats the answer by itself. If
-       the scenario sent it once more, SIPp would wait with that until the ACK, and then take the ACK for a
-       mistake: it would give the call up, and tell nobody. -->
+  <!-- A caller that is slow to read the 200 retransmits its INVITE. SIPp retransmits the 200 automatically.
+       If the scenario resent it, SIPp would defer that until the ACK, then treat the ACK as unexpected and
+       silently abort the call. -->
   <recv request="INVITE" optional="true"/>
   <recv request="ACK">
     <action>

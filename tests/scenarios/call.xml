@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- A caller without registration: field0 is its number, field1 the ms it talks before it
+<!-- An unregistered caller: field0 is its number, field1 the talk time in ms before it
      hangs up; with 0 it waits for the other end to hang up. Audio is not sent. -->
 <scenario name="caller">
   <send retrans="500">

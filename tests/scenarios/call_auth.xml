@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
 <!-- A registered phone that calls another and hangs up: field0 is its extension, field1 the
-     digest, field2 the number it calls, [talk_ms] how long it stays. Audio is not sent. -->
+     digest, field2 the number it calls, [talk_ms] the talk time. Audio is not sent. -->
 <scenario name="authenticated caller">
   <send retrans="500">
     <![CDATA[

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The far end of a trunk: rings, answers, and stays until the exchange hangs up. A CANCEL ends
+<!-- The far end of a trunk: rings, answers, and waits for the PBX to hang up. A CANCEL ends
      the call only while it rings (RFC 3261, 9.2). -->
 <scenario name="carrier">
   <recv request="INVITE">
@@ -79,11 +79,11 @@
       a=rtpmap:0 PCMU/8000
     ]]>
   </send>
-  <!-- A caller that is slow to read the answer repeats its INVITE. -->
+  <!-- A caller that is slow to read the 200 retransmits its INVITE. -->
   <recv request="INVITE" optional="true"/>
   <recv request="CANCEL" optional="true" next="too_late"/>
   <recv request="ACK"/>
-  <!-- Whoever takes over from a dead node cannot know that the ACK was sent. -->
+  <!-- After a failover, the new owner cannot know that the ACK was already sent. -->
   <recv request="ACK" optional="true"/>
   <recv request="BYE"/>
   <send>

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- A phone that calls another and hangs up at once; 503 is an answer like any other. field0 is its extension,
+<!-- A phone that calls another and hangs up immediately; a 503 is not a failure. field0 is its extension,
      field1 the digest, field2 the number it calls. Only answered calls have a response time. Audio is not sent. -->
 <scenario name="one of many callers">
   <send retrans="500">

@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- A phone that registers with digest: field0 is its extension, field1 the digest. It is to be
-     called at [contact]. -->
+<!-- A phone that registers with digest authentication: field0 is its extension, field1 the digest,
+     [contact] its contact address. -->
 <scenario name="register">
   <send retrans="500">
     <![CDATA[

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- A phone that answers at once and stays until the other end hangs up. -->
+<!-- A phone that answers immediately and waits for the other end to hang up. -->
 <scenario name="stay">
   <recv request="INVITE"/>
   <send>
@@ -36,7 +36,7 @@
       a=rtpmap:0 PCMU/8000
     ]]>
   </send>
-  <!-- A caller that is slow to read the answer repeats its INVITE. -->
+  <!-- A caller that is slow to read the 200 retransmits its INVITE. -->
   <recv request="INVITE" optional="true"/>
   <recv request="ACK"/>
   <recv request="BYE"/>

@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- A phone that talks with one party, calls another, and connects the two while it still rings
-     there (REFER with Replaces of an early dialog). field0 is its extension, field1 the digest,
+<!-- Semi-attended transfer: a phone calls one party, then another, and transfers while the second
+     is ringing (REFER with Replaces of an early dialog). field0 is its extension, field1 the digest,
      field2 the number it calls first, field3 the other one. Audio is not sent. -->
 <scenario name="transfer while it rings">
   <send retrans="500">
@@ -85,7 +85,7 @@
   </send>
   <pause/>
 
-  <!-- The second call. SIPp takes a Call-ID for its own if the part after three slashes is. -->
+  <!-- The second call. SIPp matches a Call-ID to its call by the part after three slashes. -->
   <send retrans="500">
     <![CDATA[
       INVITE sip:[field3]@[remote_ip] SIP/2.0
@@ -154,7 +154,7 @@
     </action>
   </recv>
 
-  <!-- Before anybody has answered there. -->
+  <!-- Transfer before the target answers. -->
   <send retrans="500">
     <![CDATA[
       REFER [next_url] SIP/2.0
@@ -172,7 +172,7 @@
     ]]>
   </send>
 
-  <!-- What follows may come in any order, until the exchange lets the phone go. -->
+  <!-- The remaining messages may arrive in any order, until the PBX releases the phone. -->
   <label id="1"/>
   <recv response="202" optional="true" next="1"/>
   <recv response="487" optional="true" next="2"/>

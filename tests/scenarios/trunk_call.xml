@@ -1,6 +1,6 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- A device that calls out over a trunk and hangs up after [talk_ms]; 503 is an answer
-     like any other. field0 is its number. Audio is not sent. -->
+<!-- A device that calls out over a trunk and hangs up after [talk_ms]; a 503 is not
+     a failure. field0 is its number. Audio is not sent. -->
 <scenario name="trunk caller">
   <send retrans="500">
     <![CDATA[

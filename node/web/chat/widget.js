@@ -222,7 +222,7 @@
     if (node.textContent !== content) node.textContent = content;
   }
 
-  /** It is no live region, so screen readers do not announce each second. */
+  /** It is not a live region, so screen readers do not announce each second. */
   function renderActivity() {
     const seconds = Math.floor((status.wait_ms + performance.now() - statusAt) / 1000);
     const isWaiting = status.online && status.position && seconds >= 0;
@@ -543,7 +543,7 @@
       reportTyping();
     };
     text.onpaste = ({ clipboardData: data }) => {
-      // Office programs copy text together with a picture of it.
+      // Office applications copy text together with an image of it.
       if (settings.picture_max && data?.files.length && !data.getData('text')) addPictures([...data.files]);
     };
     picker.onchange = () => {

@@ -32,7 +32,7 @@ let sent = JSON.parse(sessionStorage.getItem('sent') ?? '[]');
 const savedDraft = () => JSON.parse(sessionStorage.getItem('compose') ?? 'null');
 const discardDraft = () => sessionStorage.removeItem('compose');
 
-/** True if there is no draft, or the agent gives it up. */
+/** True if there is no draft, or the agent discards it. */
 export const confirmDraftLoss = async () => !savedDraft() || confirm(say('unsent_message'), say('discard_draft'));
 
 /** Warns before the tab closes, and discards the draft once the conversation of its recipient is erased or expired. */

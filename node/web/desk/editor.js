@@ -78,7 +78,7 @@ function Audience(thread) {
   const others = all.length - 1;
   const answered = thread.message(parent);
   const isSideReply = answered?.forwarded && all.join() === answering(thread, answered, false).to.join();
-  // A masked address cannot be told from others.
+  // A masked address cannot be distinguished from others.
   if (!isSideReply && customer.startsWith('*') && (forward || parent || all[0] !== customer)) return null;
   if (isSideReply || !all.some((one) => isSameAddress(one, customer))) return html`<span id="audience" class="chip consult">${Icon('lock')}${say('audience_side')}</span>`;
   if (thread.message(forward)?.forwarded) return html`<span id="audience" class="chip error">${say('audience_discloses')}</span>`;
@@ -108,7 +108,7 @@ function Envelope(thread) {
       </small>`}`;
 }
 
-/** What is sent below the text. @param {Thread} thread */
+/** The signature and the quoting option. @param {Thread} thread */
 function Trailer(thread) {
   const { reply: { quote, forward }, defaults } = thread;
   return html`
@@ -144,7 +144,7 @@ export function Editor(thread) {
     thread.attach([...input.files ?? []]);
     input.value = '';
   };
-  /** Office programs copy text together with a picture of it. @param {ClipboardEvent} event */
+  /** Office applications copy text together with an image of it. @param {ClipboardEvent} event */
   const onPaste = ({ clipboardData: data }) => takesFiles && data?.files.length && !data.getData('text') && thread.attach([...data.files]);
   /** @param {DragEvent} event */
   const onDrag = (event) => {

@@ -8,7 +8,7 @@ import { collapseTools } from './tools.js';
 import { Button, Empty, Failure, SearchBox, html } from './ui.js';
 /** @import { Faq } from './types.js' */
 
-/** The best match opens by itself, and counts as read after this time. */
+/** The best match opens automatically, and counts as read after this time. */
 const READ_MS = 4000;
 
 /** @type {Search<Faq[]>} */

@@ -54,7 +54,7 @@ export function focusThread({ afterRequest = false } = {}) {
   });
 }
 
-/** Goes on to the next conversation that needs work. @param {Thread} thread */
+/** Advances to the next conversation that needs work. @param {Thread} thread */
 export function leaveThread({ row }) {
   const next = (!store.desk?.call && [...threads.keys()].find((id) => id !== row.id)) || '';
   if (selectedId === row.id) selectThread(next, { afterRequest: true });
@@ -82,7 +82,7 @@ function markRead() {
   if (thread.unread && !thread.hasUnreadBelow && document.hasFocus()) thread.remember({ seen: thread.lastSeq });
 }
 
-/** A call takes the workspace, but never in the middle of a text. @param {Desk} desk @param {Desk | null} previous */
+/** A call takes the workspace, but never while the agent is typing. @param {Desk} desk @param {Desk | null} previous */
 export function yieldToCall({ call }, previous) {
   const hasChanged = call && previous && (call.id !== previous.call?.id || call.state !== previous.call.state);
   const field = document.activeElement;

@@ -1,4 +1,4 @@
-// The question for a customer's key field that is missing or due for confirmation.
+// The prompt for a customer's key field that is missing or due for confirmation.
 
 import { say } from '../say.js';
 import { Autosave } from './autosave.js';
@@ -10,7 +10,7 @@ import { Button, Field, Key, Panel, SaveStatus, html } from './ui.js';
 
 const INPUT = 'missing-answer';
 
-/** The first letters already fill the field, so a question stays until the agent leaves it. @param {Desk} desk */
+/** The first keystrokes already fill the field, so the prompt stays while it has the focus. @param {Desk} desk */
 function questionOf(desk) {
   const conversation = selected(desk);
   if (!conversation) return null;

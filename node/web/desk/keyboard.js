@@ -1,5 +1,5 @@
-// Keyboard shortcuts. The first letter of a text cannot be told from a single-key shortcut, so they need a modifier
-// unless the agent opts out. Typed text does not press the focused button either.
+// Keyboard shortcuts. The first typed character is indistinguishable from a single-key shortcut, so they need a
+// modifier unless the agent opts out. Typed text does not press the focused button either.
 
 import { say } from '../say.js';
 import { available, perform } from './actions.js';
@@ -17,11 +17,11 @@ const FIELDS = 'input, textarea, select';
 const CONTROLS = 'button, a, summary, audio';
 const PAUSE_MS = 5000;
 
-/** A text has begun. No pause ends it: only a click, Tab, Esc, a shortcut or submitting its field. */
+/** The agent has started typing. No pause resets this: only a click, Tab, Esc, a shortcut or submitting its field. */
 let isTyping = false;
 let typedAt = 0;
 
-/** True while moving the focus to a field would put the rest of a text there. */
+/** True while moving the focus to a field would send the remaining keystrokes there. */
 export const isMidText = () => isTyping && Date.now() - typedAt < PAUSE_MS;
 
 export function installShortcuts() {

@@ -1,4 +1,4 @@
-// The required customer fields that prolong wrap-up. They are not autosaved, since the first letter would end it.
+// The required customer fields that prolong wrap-up. They are not autosaved, since the first keystroke would end it.
 
 import { say } from '../say.js';
 import { choose } from './dialog.js';

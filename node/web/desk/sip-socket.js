@@ -76,7 +76,7 @@ export class SipSocket {
 
   /** @param {string} message */
   send(message) {
-    // JsSIP adds a Reason when it gives up by itself.
+    // JsSIP adds a Reason when it ends the call on an error.
     if (message.startsWith('BYE ') && !message.includes('\r\nReason:')) this.#unconfirmedBye = message;
     this.#current?.send(message);
     return this.#current !== null;

@@ -320,7 +320,7 @@ function onReplaces(session, { accept, reject }) {
 }
 
 /**
- * A saved call comes first. The PBX takes a new registration for a reboot, and would probe a dialog that we lack.
+ * A saved call comes first. The PBX treats a new registration as a reboot, and would probe a dialog that we lack.
  * @param {UserAgent} own
  */
 function resumeOrRegister(own) {

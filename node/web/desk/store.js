@@ -6,7 +6,7 @@ import { say } from '../say.js';
 import { render } from '../vendor/preact.js';
 /** @import { Command, Desk } from './types.js' */
 
-/** Queues change without an event for the agent, and a silent node has to be detected. */
+/** Queues change without an event for the agent, and an unresponsive node has to be detected. */
 export const POLL_MS = 2000;
 const OFFLINE_MS = POLL_MS + 1500;
 const NOTICE_MS = 8000;
@@ -141,7 +141,7 @@ export function send(command) {
   return own.result;
 }
 
-/** Somebody else may sit at the phone of a signed-out agent, so it rings normally. */
+/** Another person may be using a signed-out agent's phone, so it rings normally. */
 export const mayAutoAnswer = () => !store.desk?.can.includes('agent_sign_in');
 
 /** @param {string} to */

@@ -1,4 +1,4 @@
-// The commands that move a conversation on: pending, snooze, assign, transfer, merge, spam, close and resend.
+// Conversation commands: pending, snooze, assign, transfer, merge, spam, close and resend.
 
 import { appointment, dayAfter, moment, say } from '../say.js';
 import { askTime, choose, confirm, openDialog, openForm } from './dialog.js';

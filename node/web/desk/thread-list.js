@@ -25,7 +25,7 @@ export function stateOf(row) {
   return snoozeTexts.get(row)?.text ?? state;
 }
 
-/** Why it came back. @param {Interaction} row */
+/** Why the conversation was reopened. @param {Interaction} row */
 const Reason = ({ reopened }) => reopened && html`
   <span class="chip reason ${reopened === 'bounce' ? 'error' : 'note'}">${say(`reopened_${reopened}`)}</span>`;
 

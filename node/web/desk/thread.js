@@ -27,7 +27,7 @@ const blank = () => ({ text: '', attachments: [] });
 const joinLines = (...texts) => texts.filter(Boolean).join('\n');
 
 export class Thread extends MessageLog {
-  /** What this tab keeps across a reload. `files` has the names of the draft's attachments. */
+  /** Per-tab state that survives a reload. `files` has the names of the draft's attachments. */
   local = {
     seen: 0, note: '', outcome: '', outbox: /** @type {Reply[]} */ ([]), files: /** @type {Record<string, string>} */ ({}),
     /** The texts that the stored draft may have, unless another tab has changed it. @type {string[]} */

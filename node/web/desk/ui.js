@@ -66,7 +66,7 @@ export const Panel = (id, title, body, aside) => html`
 export const SaveStatus = (status) => html`<span class="dim small" role="status">${status}</span>`;
 
 /**
- * A labelled input that Enter leaves.
+ * A labelled input that blurs on Enter.
  * @param {string} id @param {string} label @param {string} value
  * @param {(value: string) => unknown} onInput @param {object} attributes
  */

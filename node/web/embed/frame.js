@@ -1,4 +1,4 @@
-// The embedded desktop's contact with other windows: its host page and its login popup.
+// The embedded desktop's messaging with other windows: its host page and its login popup.
 
 /** @import { Events } from './embed.js' */
 
@@ -14,7 +14,7 @@ export function emit(event, detail) {
 }
 
 /**
- * Logs in through a popup, where the session cookie is first-party and identity providers agree to be shown.
+ * Logs in through a popup, where the session cookie is first-party and identity providers that forbid framing work.
  * False if the browser blocked it.
  * @param {boolean} switchesUser @param {(token: string) => void} onToken
  */

@@ -8,7 +8,7 @@ import { render } from '../vendor/preact.js';
 
 const PAGE = 50;
 
-/** What belongs to the open review. */
+/** The initial per-review state. */
 const closed = () => ({
   review: /** @type {Review | null} */ (null),
   draft: /** @type {Draft | null} */ (null),
@@ -37,7 +37,7 @@ export const onOpen = [];
 
 /** @type {() => unknown} */
 let view = () => null;
-/** Rises with each navigation and change, so that a slow response cannot replace newer data. */
+/** Incremented on each navigation and change, so that a slow response cannot replace newer data. */
 let generation = 0;
 
 export const isReviewer = () => ['admin', 'supervisor'].includes(store.user.role);

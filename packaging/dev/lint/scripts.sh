@@ -22,7 +22,7 @@ is_test() {
     [[ /$1 = */tests/* || $1 = *.test.* ]]
 }
 
-# Prints the folder for the tools that the file $1 pins.
+# Prints the install directory of the tools pinned in the file $1.
 tools_folder() {
     echo "$cache/tools/lint-$(sha256sum <"$1" | cut -c1-12)"
 }

@@ -1,10 +1,10 @@
 # Alert rules for Prometheus. They expect the scrape job of docs/operators/monitoring.md, named strowger.
-# `severity` is page where somebody cannot call or soon will not, and ticket where it can wait for
-# the next morning.
+# `severity` is page if calls are failing or about to, and ticket if the problem can wait until the
+# next morning.
 groups:
   - name: strowger
     rules:
-      # The exchange itself.
+      # Cluster health.
       - alert: StrowgerCriticalAlarm
         expr: max by (job) (strowger_alarms{severity="critical"}) > 0
         for: 1m
@@ -76,7 +76,7 @@ groups:
           summary: "State invariant violated on {{ $labels.instance }}"
           description: "Run `strowger explain SW0406`."
 
-      # Lines to carriers.
+      # Trunks.
       - alert: StrowgerTrunkDown
         expr: min by (job, trunk) (strowger_trunk_up) == 0
         for: 1m
@@ -94,7 +94,7 @@ groups:
           summary: "Trunk {{ $labels.trunk }} has {{ $value | humanizePercentage }} of its channels in use"
           description: "Once the trunk is full, further callers get a busy signal."
 
-      # Sound.
+      # Audio quality.
       - alert: StrowgerSoundBad
         expr: >-
           sum by (job, kind) (rate(strowger_sound_mos_bucket{le="3.6"}[10m]))
@@ -106,7 +106,7 @@ groups:
           summary: "{{ $value | humanizePercentage }} of received audio ({{ $labels.kind }}) has a MOS of 3.6 or less"
           description: "`strowger call list` shows the MOS of each call. Run `strowger explain SW0637` for remedies."
 
-      # Callers.
+      # Queues.
       - alert: StrowgerCallersNotServed
         expr: >-
           max by (job, tenant, queue) (min_over_time(strowger_queue_waiting[10m])) > 0
@@ -125,7 +125,7 @@ groups:
           summary: "{{ $value | humanizePercentage }} abandonment rate in queue {{ $labels.queue }}"
           description: "`strowger cdr list --abandoned --queue {{ $labels.queue }}` lists the abandoned calls."
 
-      # Strangers.
+      # Security.
       - alert: StrowgerPasswordsGuessed
         expr: increase(strowger_logins_failed_total[10m]) > 200 or strowger_banned_sources > 0
         for: 10m

@@ -1,9 +1,9 @@
-/* Preloaded into a daemon: its disk fails when told to.
+/* LD_PRELOAD shim that injects disk faults into a daemon.
  *
- * STROWGER_FAULT names a file; while it exists, its first word says what happens to the
- * write-ahead log of the store (files named *.log below a folder named store):
+ * STROWGER_FAULT names a file; while it exists, its first word selects the fault for the
+ * store's write-ahead log (*.log files under a directory named store):
  *   eio    writes and syncs fail with EIO
- *   hang   syncs take as long as the file exists
+ *   hang   syncs block while the file exists
  *   torn   the next write is cut in half, and the process is killed
  */
 #define _GNU_SOURCE
@@ -36,7 +36,7 @@ static int is_log(int fd) {
     return strstr(name, "/store/") && strcmp(name + length - 4, ".log") == 0;
 }
 
-/* 0: go on; otherwise the call fails with errno set, or the process is gone. */
+/* Returns 0 to proceed, or -1 with errno set. A torn write kills the process. */
 static int fault(int fd, const void *data, size_t size) {
     char word[16] = "";
     if (!is_log(fd) || !told(word, sizeof word))
