@@ -118,7 +118,7 @@ def generate(path: Path) -> None:
 
 
 def main(arguments: list[str]) -> None:
-    known = (folder / f"{name}.wav" for folder in DIRECTORIES for name in read_words(folder))
+    known = (path / f"{name}.wav" for path in DIRECTORIES for name in read_words(path))
     missing = [path for path in known if not path.exists()]
     for path in [Path(argument).resolve() for argument in arguments] or missing:
         generate(path)

@@ -101,16 +101,16 @@ def main(model_path: str, directory: str, *chosen: str) -> None:
         errors = total = 0
         for names, audio in windows(Path(directory), sets[kind]):
             texts = [" ".join(words[name] for name in names), transcribe(model, audio)]
-            said, heard = (normalise(text, words).split() for text in texts)
+            expected, actual = (normalise(text, words).split() for text in texts)
             if kind == "letters":
-                heard = list("".join(heard))
-            result = jiwer.process_words(" ".join(said), " ".join(heard))
+                actual = list("".join(actual))
+            result = jiwer.process_words(" ".join(expected), " ".join(actual))
             errors += result.substitutions + result.deletions + result.insertions
-            total += len(said)
+            total += len(expected)
             for span in result.alignments[0]:
                 if span.type != "equal":
-                    expected = said[span.ref_start_idx : span.ref_end_idx]
-                    print(" ", *expected, "->", *heard[span.hyp_start_idx : span.hyp_end_idx])
+                    wrong = expected[span.ref_start_idx : span.ref_end_idx]
+                    print(" ", *wrong, "->", *actual[span.hyp_start_idx : span.hyp_end_idx])
         print(f"{kind}: {errors} errors in {total} words, WER {errors / total:.1%}")
 
 

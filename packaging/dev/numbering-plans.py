@@ -55,13 +55,13 @@ def ranges(regions: list[PhoneMetadata], kinds: Iterable[str]) -> set[Range]:
             tokens = re.findall(r"\(\?:|\\d|\[[\d-]+]|\{\d+(?:,\d+)?}|[\d|)?]", pattern)
             if "".join(tokens) != pattern:
                 raise ValueError(f"unsupported syntax in {pattern}")
-            found |= {one for one in expand(tokens) if len(one) in description.possible_length}
+            found |= {span for span in expand(tokens) if len(span) in description.possible_length}
     return found
 
 
 def after(numbers: set[Range], digit: str) -> set[Range]:
     """The remainders of the numbers that start with a digit."""
-    return {one[1:] for one in numbers if one and digit in one[0]}
+    return {span[1:] for span in numbers if span and digit in span[0]}
 
 
 def premium_rules(premium: set[Range], ordinary: set[Range], prefix: str) -> list[tuple[str, int]]:
@@ -99,16 +99,16 @@ def plan(code: int, regions: list[PhoneMetadata]) -> str:
     subscribers, services = ranges(regions, SUBSCRIBER), ranges(regions, SERVICE)
     premium = ranges(regions, ["premium_rate"])
     starts: dict[int, int] = {}
-    for one in subscribers:
-        bits = sum(1 << int(first + second) for first in one[0] for second in one[1])
-        starts[len(one)] = starts.get(len(one), 0) | bits
-    special = {one for one in services | premium if len(one) not in starts or "0" in one[0]}
+    for span in subscribers:
+        bits = sum(1 << int(first + second) for first in span[0] for second in span[1])
+        starts[len(span)] = starts.get(len(span), 0) | bits
+    special = {span for span in services | premium if len(span) not in starts or "0" in span[0]}
     prefixes = [
         f'("{prefix}", {length})'
         for length in sorted(set(map(len, special)))
-        for prefix in common_prefixes({one for one in special if len(one) == length}, "")
+        for prefix in common_prefixes({span for span in special if len(span) == length}, "")
     ]
-    examples = [one.example_number for one in (regions[0].fixed_line, regions[0].mobile) if one]
+    examples = [kind.example_number for kind in (regions[0].fixed_line, regions[0].mobile) if kind]
     rules = premium_rules(premium, subscribers | services, "")
     fields = {
         "code": code,

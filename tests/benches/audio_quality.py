@@ -143,8 +143,9 @@ def replay(
 
 
 @functools.cache
-def score(speech: bytes, heard: bytes) -> float:
-    return float(pesq(RATE, np.frombuffer(speech, np.int16), np.frombuffer(heard, np.int16), "nb"))
+def score(speech: bytes, degraded: bytes) -> float:
+    reference, sample = np.frombuffer(speech, np.int16), np.frombuffer(degraded, np.int16)
+    return float(pesq(RATE, reference, sample, "nb"))
 
 
 def measure(

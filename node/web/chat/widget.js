@@ -240,7 +240,7 @@
     setText(question, say('survey', status.survey));
     setText(greeting, settings.greeting);
     setText(callbackLink, say(wantsCallback ? 'back' : 'callback'));
-    const labels = [...unsent.map((one) => one.text ?? ''), ...pictures.map(({ file }) => file.name)];
+    const labels = [...unsent.map((entry) => entry.text ?? ''), ...pictures.map(({ file }) => file.name)];
     pending.replaceChildren(...labels.map((label) => bubble('visitor', say('sending'), label)));
     renderActivity();
     launcher.hidden = session.isOpen;
@@ -303,7 +303,7 @@
 
   /** @param {string} type @param {object} fields */
   function request(type, fields) {
-    if (type !== 'message' && session.outbox.some((one) => one.type === type)) return;
+    if (type !== 'message' && session.outbox.some((entry) => entry.type === type)) return;
     session.outbox.push({ id: randomId(), type, ...fields });
     save();
     flush();

@@ -204,7 +204,7 @@ async function signOut({ agent }) {
 /** @param {Desk} desk */
 async function goNotReady({ agent, pauses }) {
   const options = { outlivesCall: true };
-  const reason = pauses.length ? await choose(say('pause_title'), pauses.map((one) => [one, one]), options) : '';
+  const reason = pauses.length ? await choose(say('pause_title'), pauses.map((label) => [label, label]), options) : '';
   if (reason !== null) await send({ type: 'agent_pause', agent, reason });
 }
 

@@ -77,7 +77,7 @@ function OwnHistory(desk) {
       item: ConversationLink(row, joined(row.name || (row.channel !== 'chat' && row.address), appointment(row.started_at)),
         joined(row.queue, row.outcome ?? stateOf(row)), row.note),
     })),
-  ].sort((one, other) => other.at.localeCompare(one.at));
+  ].sort((a, b) => b.at.localeCompare(a.at));
   const loadOlder = () => {
     if (olderCalls) loadHistory(olderCalls);
     if (olderRows) closed.type(olderRows);

@@ -9,40 +9,40 @@ import { Button, Failure, Field, Select, html, joined } from './ui.js';
 
 const DAYS_LISTED = 14;
 
-/** @param {Case | undefined} one */
-function summary(one) {
-  const last = one?.appointments?.at(-1);
+/** @param {Case | undefined} caseRow */
+function summary(caseRow) {
+  const last = caseRow?.appointments?.at(-1);
   return last ? joined(say(`appointment_${last.state}`), last.local_start, last.station) : '';
 }
 
 /**
  * Offers the free slots. They are reloaded if a colleague was faster.
- * @param {Case | undefined} one
+ * @param {Case | undefined} caseRow
  * @param {(slot: {station: string, start: string}) => Promise<Case>} save @param {Options} options
  */
-async function pickSlot(one, save, options) {
+async function pickSlot(caseRow, save, options) {
   /** @type {Station[]} */
   const all = await store.link.read('/v1/stations');
-  const stations = all.filter(({ client }) => !one || !client || client === one.client);
-  const preferred = one?.appointments?.at(-1)?.station ?? one?.fields.station;
+  const stations = all.filter(({ client }) => !caseRow || !client || client === caseRow.client);
+  const preferred = caseRow?.appointments?.at(-1)?.station ?? caseRow?.fields.station;
   let query = { station: (stations.find(({ name }) => name === preferred) ?? stations.at(0))?.name ?? '', from: '' };
   /** @type {Slot[]} */
   let slots = [];
   let [start, failure] = ['', ''];
   /** @param {Partial<typeof query>} changes */
   const load = async (changes) => {
-    const own = (query = { ...query, ...changes });
+    const requested = (query = { ...query, ...changes });
     [slots, start, failure] = [[], '', ''];
     redraw();
     try {
-      const path = `/v1/stations/${encodeURIComponent(own.station)}/slots?days=${DAYS_LISTED}&from=${own.from}`;
+      const path = `/v1/stations/${encodeURIComponent(requested.station)}/slots?days=${DAYS_LISTED}&from=${requested.from}`;
       /** @type {Slot[]} */
-      const found = own.station ? await store.link.search(path) : [];
-      if (own !== query) return;
+      const found = requested.station ? await store.link.search(path) : [];
+      if (requested !== query) return;
       slots = found.filter(({ available }) => available > 0);
       if (!slots.length) failure = say('no_slots');
     } catch (error) {
-      if (own === query) failure = describe(error);
+      if (requested === query) failure = describe(error);
     }
     redraw();
   };
@@ -63,29 +63,29 @@ async function pickSlot(one, save, options) {
   return openForm(say('appointment'), say('appointment_book'), fields, submit, options);
 }
 
-/** @param {Case} one @param {Options} options @returns {Promise<Case | null>} */
-async function changeBooking(one, options) {
+/** @param {Case} caseRow @param {Options} options @returns {Promise<Case | null>} */
+async function changeBooking(caseRow, options) {
   /** @param {object} changes */
-  const save = (changes) => store.link.change(`/v1/cases/${one.id}/appointment`, changes);
-  const state = await choose(summary(one), [
+  const save = (changes) => store.link.change(`/v1/cases/${caseRow.id}/appointment`, changes);
+  const state = await choose(summary(caseRow), [
     [say('appointment_reschedule'), 'booked'],
     [say('appointment_completed'), 'completed'],
     [say('appointment_no_show'), 'no_show'],
     [say('appointment_cancel'), 'cancelled'],
   ], options);
   if (!state) return null;
-  return state === 'booked' ? pickSlot(one, save, options) : save({ state });
+  return state === 'booked' ? pickSlot(caseRow, save, options) : save({ state });
 }
 
 /**
  * A case's latest appointment, and the button that books or changes it.
- * @param {Case | undefined} one Undefined for a drafted case, which `create` opens once a slot is chosen.
+ * @param {Case | undefined} caseRow Undefined for a drafted case, which `create` opens once a slot is chosen.
  * @param {{create?: () => Promise<Case>, onChange?: (changed: Case) => unknown, options?: Options}} hooks
  */
-export function Appointment(one, { create, onChange, options = {} }) {
+export function Appointment(caseRow, { create, onChange, options = {} }) {
   const edit = () => attempt(async () => {
     /** @type {Case | undefined} */
-    let current = one && (await store.link.read(`/v1/cases/${one.id}`));
+    let current = caseRow && (await store.link.read(`/v1/cases/${caseRow.id}`));
     /** @param {object} slot */
     const book = async (slot) => {
       current ??= await create?.();
@@ -97,6 +97,6 @@ export function Appointment(one, { create, onChange, options = {} }) {
     onChange?.(changed);
     inform(summary(changed));
   });
-  return (store.desk?.has_stations || summary(one)) && html`
-    <p class="row">${Button(say('appointment'), edit, { id: 'appointment', icon: 'calendar-clock' })}${summary(one)}</p>`;
+  return (store.desk?.has_stations || summary(caseRow)) && html`
+    <p class="row">${Button(say('appointment'), edit, { id: 'appointment', icon: 'calendar-clock' })}${summary(caseRow)}</p>`;
 }

@@ -12,13 +12,13 @@ import { Button, Facts, Field, Icon, Panel, SaveStatus, html } from './ui.js';
 const HOUR_MS = 3_600_000;
 const MORNING = '09:00';
 
-/** @param {Case} one */
+/** @param {Case} caseRow */
 export const caseName = ({ title, subject }) => [title, subject].filter(Boolean).join(': ');
 
 /** The call's cases, then the customer's others. @param {Desk} desk */
 export function openCases({ call, card }) {
   const all = [...(call?.cases ?? []), ...(card?.cases ?? [])];
-  return [...new Map(all.map((one) => [one.id, one])).values()];
+  return [...new Map(all.map((caseRow) => [caseRow.id, caseRow])).values()];
 }
 
 /** @param {Desk} desk @returns {Draft} */
@@ -38,7 +38,7 @@ export async function startCase(desk) {
   if (!draftOf(desk).case) {
     /** @type {[string, CaseEdits][]} */
     const choices = desk.case_kinds.map(({ name, title }) => [say('new_case', { kind: title || name }), { kind: name }]);
-    for (const one of openCases(desk)) choices.push([caseName(one), { case: one.id }]);
+    for (const caseRow of openCases(desk)) choices.push([caseName(caseRow), { case: caseRow.id }]);
     const chosen = await choose(say('case_title'), choices);
     if (!chosen) return;
     editCase(desk, { fields: {}, ...chosen });
@@ -67,7 +67,7 @@ export async function scheduleCallback(desk) {
 export function existingCase(desk) {
   const drafted = draftOf(desk).case;
   const id = drafted?.case ?? desk.tasks.task?.case ?? desk.call?.cases[0]?.id;
-  return drafted?.kind ? undefined : openCases(desk).find((one) => one.id === id);
+  return drafted?.kind ? undefined : openCases(desk).find((caseRow) => caseRow.id === id);
 }
 
 /** Toggles whether the outcome closes the existing case. @param {Desk} desk */
@@ -83,7 +83,7 @@ export function CustomFields(kind, card, values, onChange) {
   const linked = card?.records.flatMap((record) => record.fields.filter(({ link }) => link)) ?? [];
   return kind.fields.map(({ name, title, form, choices = [], link }) => {
     const id = `case-field-${name}`;
-    const options = link ? linked.map((one) => [one.link, one.value]) : choices.map((one) => [one, one]);
+    const options = link ? linked.map((field) => [field.link, field.value]) : choices.map((choice) => [choice, choice]);
     return html`
       ${Field(id, title || name, values?.[name] ?? '', (text) => onChange({ ...values, [name]: text || null }),
         form === 'date' ? { type: 'date' } : { list: `${id}-options` })}
@@ -93,12 +93,12 @@ export function CustomFields(kind, card, values, onChange) {
 
 /** @typedef {{kinds?: CaseKind[], card?: Desk['card'], onChange?: (changed: Case) => unknown, options?: Parameters<typeof openForm>[4]}} FieldHooks */
 
-/** Sends only the changed fields, since an action may write others meanwhile. @param {Case} one @param {FieldHooks} hooks */
-async function editFields(one, { card, onChange, options = { outlivesCall: true } }) {
-  const path = `/v1/cases/${one.id}`;
+/** Sends only the changed fields, since an action may write others meanwhile. @param {Case} caseRow @param {FieldHooks} hooks */
+async function editFields(caseRow, { card, onChange, options = { outlivesCall: true } }) {
+  const path = `/v1/cases/${caseRow.id}`;
   /** @type {[Case, CaseKind[]]} */
   const [{ fields: before }, kinds] = await Promise.all([store.link.read(path), store.link.read('/v1/cases/kinds')]);
-  const kind = kinds.find(({ name }) => name === one.kind);
+  const kind = kinds.find(({ name }) => name === caseRow.kind);
   /** @type {CaseEdits['fields']} */
   let values = before;
   const inputs = () => kind && CustomFields(kind, card, values, (edited) => {
@@ -107,16 +107,16 @@ async function editFields(one, { card, onChange, options = { outlivesCall: true 
   });
   const save = () => store.link.change(path,
     { fields: Object.fromEntries(Object.entries(values ?? {}).filter(([name, text]) => text !== before[name])) });
-  const changed = await openForm(caseName(one), say('save_fields'), inputs, save, options);
+  const changed = await openForm(caseName(caseRow), say('save_fields'), inputs, save, options);
   if (changed) onChange?.(changed);
 }
 
-/** An existing case's fields, and the button that edits them. @param {Case} one @param {FieldHooks} hooks */
-export function CaseFields(one, hooks) {
-  const titles = new Map(hooks.kinds?.find(({ name }) => name === one.kind)?.fields.map(({ name, title }) => [name, title]));
+/** An existing case's fields, and the button that edits them. @param {Case} caseRow @param {FieldHooks} hooks */
+export function CaseFields(caseRow, hooks) {
+  const titles = new Map(hooks.kinds?.find(({ name }) => name === caseRow.kind)?.fields.map(({ name, title }) => [name, title]));
   return html`
-    ${Facts(Object.entries(one.fields ?? {}).map(([name, text]) => [titles.get(name) || name, text]))}
-    <p class="row">${Button(say('edit_fields'), () => attempt(() => editFields(one, hooks)), { id: 'edit-fields' })}</p>`;
+    ${Facts(Object.entries(caseRow.fields ?? {}).map(([name, text]) => [titles.get(name) || name, text]))}
+    <p class="row">${Button(say('edit_fields'), () => attempt(() => editFields(caseRow, hooks)), { id: 'edit-fields' })}</p>`;
 }
 
 /** Opens the drafted case at once, because an appointment needs one. @param {Desk} desk @returns {Promise<Case>} */

@@ -24,34 +24,34 @@ let closed = null;
 /** Unsent notes, by case. @type {Map<string, string>} */
 const notes = new Map();
 
-/** @param {Case} one */
-const nextDeadline = (one) => [one.call_back_at, one.step_due_at, one.due_at].filter((at) => at !== null).sort().at(0);
+/** @param {Case} caseRow */
+const nextDeadline = (caseRow) => [caseRow.call_back_at, caseRow.step_due_at, caseRow.due_at].filter((at) => at !== null).sort().at(0);
 
 /** @param {Desk} desk */
 function listed(desk) {
   const cases = (all ?? desk.cases).filter(({ id, version }) => id !== closed?.id || version > closed.version);
   // The selection stays when a change has met its deadline.
   if (loaded?.id === selectedId && !cases.some(({ id }) => id === selectedId)) cases.push(loaded);
-  /** @param {Case} one */
-  const urgency = (one) => Date.parse(nextDeadline(one) ?? '') || Number.MAX_SAFE_INTEGER;
-  return cases.sort((one, other) => urgency(one) - urgency(other));
+  /** @param {Case} caseRow */
+  const urgency = (caseRow) => Date.parse(nextDeadline(caseRow) ?? '') || Number.MAX_SAFE_INTEGER;
+  return cases.sort((a, b) => urgency(a) - urgency(b));
 }
 
 /** The selected case, or else the most urgent. @param {Desk} desk */
 export function selectedCase(desk) {
   const cases = desk.call ? [] : listed(desk);
-  const one = cases.find(({ id }) => id === selectedId) ?? cases.at(0);
-  return one && loaded?.id === one.id && loaded.version >= one.version ? loaded : one;
+  const caseRow = cases.find(({ id }) => id === selectedId) ?? cases.at(0);
+  return caseRow && loaded?.id === caseRow.id && loaded.version >= caseRow.version ? loaded : caseRow;
 }
 
 /** Loads the selected case's notes and field titles. A failure is retried with the next desk. @param {Desk} desk */
 export async function syncCases(desk) {
-  const one = selectedCase(desk);
-  const wanted = `${one?.id} ${one?.version}`;
-  if (!one || one === loaded || requested === wanted) return;
-  requested = wanted;
-  const found = await Promise.all([store.link.read(`/v1/cases/${one.id}`), store.link.read('/v1/cases/kinds')]).catch(() => [null, kinds]);
-  if (requested === wanted) [loaded, kinds, requested] = [found[0], found[1], ''];
+  const caseRow = selectedCase(desk);
+  const key = `${caseRow?.id} ${caseRow?.version}`;
+  if (!caseRow || caseRow === loaded || requested === key) return;
+  requested = key;
+  const found = await Promise.all([store.link.read(`/v1/cases/${caseRow.id}`), store.link.read('/v1/cases/kinds')]).catch(() => [null, kinds]);
+  if (requested === key) [loaded, kinds, requested] = [found[0], found[1], ''];
   redraw();
 }
 
@@ -68,7 +68,7 @@ async function loadAll() {
 
 export const toggleAllCases = () => attempt(async () => (all ? (all = null) : loadAll()));
 
-/** @param {Case} one @param {object} changes */
+/** @param {Case} caseRow @param {object} changes */
 const update = ({ id }, changes) => attempt(async () => {
   loaded = await store.link.change(`/v1/cases/${id}`, changes);
   selectedId = id;
@@ -81,41 +81,41 @@ export const callCase = (desk) => send({ type: 'case_call', case: selectedCase(d
 
 /** @param {Desk} desk */
 export async function advanceCase(desk) {
-  const one = selectedCase(desk);
-  if (one && (await update(one, { step: '', version: one.version }))) inform(say('at_step', { step: loaded?.step }));
+  const caseRow = selectedCase(desk);
+  if (caseRow && (await update(caseRow, { step: '', version: caseRow.version }))) inform(say('at_step', { step: loaded?.step }));
 }
 
 /** @param {Desk} desk */
 export async function closeCase(desk) {
-  const one = selectedCase(desk);
-  if (!one || !(await confirm(caseName(one), say('key_close'))) || !(await update(one, { state: 'closed' }))) return;
+  const caseRow = selectedCase(desk);
+  if (!caseRow || !(await confirm(caseName(caseRow), say('key_close'))) || !(await update(caseRow, { state: 'closed' }))) return;
   [closed, loaded, selectedId] = [loaded, null, ''];
-  inform(say('case_closed', { name: caseName(one) }));
+  inform(say('case_closed', { name: caseName(caseRow) }));
 }
 
-/** @param {Case} one */
-async function addNote(one) {
-  const text = notes.get(one.id);
-  if (text?.trim() && (await update(one, { note: text.trim() })) && notes.get(one.id) === text) notes.delete(one.id);
+/** @param {Case} caseRow */
+async function addNote(caseRow) {
+  const text = notes.get(caseRow.id);
+  if (text?.trim() && (await update(caseRow, { note: text.trim() })) && notes.get(caseRow.id) === text) notes.delete(caseRow.id);
   redraw();
 }
 
-/** @param {Desk} desk @param {Case} one @param {number} index */
-function Row(desk, one, index) {
-  const due = nextDeadline(one);
-  const task = due === one.call_back_at ? say('call_back') : one.step;
+/** @param {Desk} desk @param {Case} caseRow @param {number} index */
+function Row(desk, caseRow, index) {
+  const due = nextDeadline(caseRow);
+  const task = due === caseRow.call_back_at ? say('call_back') : caseRow.step;
   return html`
-    <button key=${one.id} class="item" aria-current=${one.id === selectedCase(desk)?.id}
+    <button key=${caseRow.id} class="item" aria-current=${caseRow.id === selectedCase(desk)?.id}
       onClick=${() => selectCase(desk, index)}>
-      ${Lines(caseName(one), joined(one.name ?? one.number, task, appointment(due)))}
-      ${(one.overdue || (due && due < desk.at)) && html`<span class="chip error">${say('overdue')}</span>`}
+      ${Lines(caseName(caseRow), joined(caseRow.name ?? caseRow.number, task, appointment(due)))}
+      ${(caseRow.overdue || (due && due < desk.at)) && html`<span class="chip error">${say('overdue')}</span>`}
       ${Key(digit(index))}
     </button>`;
 }
 
 /** @param {Desk} desk */
 export function CaseList(desk) {
-  const rows = listed(desk).map((one, index) => Row(desk, one, index));
+  const rows = listed(desk).map((caseRow, index) => Row(desk, caseRow, index));
   const toggle = Button(say(all ? 'only_due' : 'key_all_cases'), toggleAllCases, { key: 'v', tone: 'link' });
   const body = rows.length ? html`<div>${rows}</div>` : Empty('clipboard-list', say('no_cases'));
   return Panel('cases', say(all ? 'all_cases' : 'due_cases'), body, toggle);
@@ -123,22 +123,22 @@ export function CaseList(desk) {
 
 /** @param {Desk} desk @param {unknown} buttons */
 export function CaseDetails(desk, buttons) {
-  const one = selectedCase(desk);
-  if (!one) return null;
+  const caseRow = selectedCase(desk);
+  if (!caseRow) return null;
   // Another case may become the most urgent while the agent types.
-  const onFocus = () => (selectedId = one.id);
+  const onFocus = () => (selectedId = caseRow.id);
   /** @param {Case} changed */
   const onChange = (changed) => ([loaded, selectedId] = [changed, changed.id]);
-  return Panel('case-details', caseName(one), html`
+  return Panel('case-details', caseName(caseRow), html`
     <p class="row">${buttons}</p>
-    ${CaseFields(one, { kinds, onChange })}
-    ${Appointment(one, { onChange })}
-    <form class="inline" onSubmit=${submitting(() => addNote(one))}>
-      ${SearchBox('case-note', say('case_note'), notes.get(one.id) ?? '', (text) => notes.set(one.id, text),
+    ${CaseFields(caseRow, { kinds, onChange })}
+    ${Appointment(caseRow, { onChange })}
+    <form class="inline" onSubmit=${submitting(() => addNote(caseRow))}>
+      ${SearchBox('case-note', say('case_note'), notes.get(caseRow.id) ?? '', (text) => notes.set(caseRow.id, text),
         { maxlength: 500, onFocus })}
       <button>${say('add')}</button>
     </form>
     <ul class="list">
-      ${one.notes?.slice(-5).reverse().map(({ at, by, text }) => html`<li>${Lines(text, joined(by, moment(at)))}</li>`)}
+      ${caseRow.notes?.slice(-5).reverse().map(({ at, by, text }) => html`<li>${Lines(text, joined(by, moment(at)))}</li>`)}
     </ul>`);
 }

@@ -64,9 +64,9 @@ export async function loadFaxLines() {
 function recipient(channel) {
   const [desk, thread] = [store.desk, selectedThread()];
   const customer = (thread ? thread.context : desk)?.card?.customer;
-  const one = !thread && desk ? selectedCase(desk) : null;
+  const caseRow = !thread && desk ? selectedCase(desk) : null;
   const known = [
-    ...(thread ? [thread.row.claimed, thread.row.address] : [desk?.call && remoteNumber(desk.call), one?.number]),
+    ...(thread ? [thread.row.claimed, thread.row.address] : [desk?.call && remoteNumber(desk.call), caseRow?.number]),
     customer?.fields.email,
     ...(customer?.numbers ?? []),
   ];
@@ -75,7 +75,7 @@ function recipient(channel) {
     : known.find((address) => isDiallable(address ?? null));
   // A mere offer may leave the agent's scope, which would look like an erasure.
   const source = thread && !thread.isOffered ? thread.row.id : '';
-  return to ? { to, customer: customer?.id, case: thread?.row.case ?? one?.id, source } : { to: '', ...UNLINKED };
+  return to ? { to, customer: customer?.id, case: thread?.row.case ?? caseRow?.id, source } : { to: '', ...UNLINKED };
 }
 
 /** @param {Draft} draft @param {File[]} files @returns {Promise<string>} The path of its status. */
@@ -100,7 +100,7 @@ async function submit(draft, files) {
 
 /** Opens the form. An unsent text is resumed with its own recipient. @param {string} [preferred] A channel. */
 export async function compose(preferred) {
-  const account = senders().find((one) => channelOf(one) === preferred) ?? senders()[0];
+  const account = senders().find((sender) => channelOf(sender) === preferred) ?? senders()[0];
   /** @returns {Draft} */
   const blank = () => ({ id: newId(), account, cc: '', subject: '', text: '', ...recipient(channelOf(account)) });
   const draft = savedDraft() ?? blank();

@@ -74,7 +74,7 @@ class Picker {
     if (isStale) this.#order.clear();
     else {
       for (const { to } of entries) this.#order.set(to, this.#order.get(to) ?? this.#order.size);
-      entries.sort((one, other) => this.#order.get(one.to) - this.#order.get(other.to));
+      entries.sort((a, b) => this.#order.get(a.to) - this.#order.get(b.to));
     }
     const to = this.#number;
     return to && !entries.some((entry) => entry.to === to) ? [{ kind: 'number', name: to, to }, ...entries] : entries;
@@ -146,11 +146,11 @@ export function Entry({ kind, name, to, presence, waiting, ready }) {
   return [Avatar(name, ICONS[kind], presence), Lines(name, details)];
 }
 
-/** @param {Search<Directory>} search @param {number} shown */
-function Footer({ result, error }, shown) {
+/** @param {Search<Directory>} search @param {number} count */
+function Footer({ result, error }, count) {
   if (!result) return Failure(error);
   if (result.total > result.entries.length) return html`<p class="dim small">${say('more_matches')}</p>`;
-  return !shown && Empty('book-user', say('nothing_found'));
+  return !count && Empty('book-user', say('nothing_found'));
 }
 
 /** @param {Desk} desk */

@@ -80,7 +80,9 @@ function Audience(thread) {
   const isSideReply = answered?.forwarded && all.join() === answering(thread, answered, false).to.join();
   // A masked address cannot be distinguished from others.
   if (!isSideReply && customer.startsWith('*') && (forward || parent || all[0] !== customer)) return null;
-  if (isSideReply || !all.some((one) => isSameAddress(one, customer))) return html`<span id="audience" class="chip consult">${Icon('lock')}${say('audience_side')}</span>`;
+  if (isSideReply || !all.some((recipient) => isSameAddress(recipient, customer))) {
+    return html`<span id="audience" class="chip consult">${Icon('lock')}${say('audience_side')}</span>`;
+  }
   if (thread.message(forward)?.forwarded) return html`<span id="audience" class="chip error">${say('audience_discloses')}</span>`;
   return html`<span id="audience" class="chip">${say(others ? 'audience_copies' : 'audience_customer', { n: others })}</span>`;
 }

@@ -16,8 +16,8 @@ function questionOf(desk) {
   if (!conversation) return null;
   const { question, call } = conversation;
   if (question && (question.answer.isDirty || hasFocus(INPUT))) return question;
-  const standing = desk.can.includes('key_field') ? desk.card?.standing : null;
-  const field = standing?.missing?.[0] ?? standing?.unconfirmed?.[0];
+  const segmentation = desk.can.includes('key_field') ? desk.card?.standing : null;
+  const field = segmentation?.missing?.[0] ?? segmentation?.unconfirmed?.[0];
   if (!field) conversation.question = null;
   else if (field.name !== question?.field.name || field.value !== question.field.value) {
     conversation.question = { field, answer: new Autosave({ type: 'key_field', call: call.id, field: field.name }) };
@@ -45,7 +45,7 @@ function saveChoice(answer, value) {
 export async function answerField(desk) {
   const question = questionOf(desk);
   if (!question?.field.choices?.length) return focus(INPUT);
-  const value = await choose(wording(question.field), question.field.choices.map((one) => [one, one]));
+  const value = await choose(wording(question.field), question.field.choices.map((choice) => [choice, choice]));
   if (value) saveChoice(question.answer, value);
 }
 

@@ -105,7 +105,7 @@ function onBareKey(event, desk) {
   const presses = isDialogOpen() && /\d/.test(key) || (key === ' ' || key === 'Enter') && focused(CONTROLS);
   const run = shortcutMode() === 'single' && !isDialogOpen() && !selectedThread() && binding(desk, key);
   if (!presses && !run) {
-    const action = !isTyping && !isDialogOpen() && shortcutMode() === 'modifier' && available(desk).find((one) => one.key === key);
+    const action = !isTyping && !isDialogOpen() && shortcutMode() === 'modifier' && available(desk).find((candidate) => candidate.key === key);
     if (action) hint(say('shortcut_hint', { key: keyName(key), what: say(`key_${action.name}`) }));
     isTyping ||= key !== ' ' && key !== 'Enter';
   } else if (isTyping || event.repeat) {
@@ -122,7 +122,7 @@ const hint = (text) => store.notice.isError || inform(text);
 
 /** What a key does now, if anything. @param {Desk} desk @param {string} key @returns {(() => unknown) | null} */
 function binding(desk, key) {
-  const action = available(desk).find((one) => one.key === key);
+  const action = available(desk).find((candidate) => candidate.key === key);
   if (action) return () => perform(desk, action);
   if (!/^[1-9]$/.test(key)) return null;
   const [thread, index] = [selectedThread(), Number(key) - 1];

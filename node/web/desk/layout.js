@@ -128,7 +128,7 @@ function Welcome({ name, state }) {
 }
 
 /** Why no campaign call is available, if so. @param {Desk} desk */
-function campaignObstacle({ tasks, state }) {
+function noCampaignCallReason({ tasks, state }) {
   if (tasks.callers_first) return say('callers_first', { n: tasks.callers_first });
   if (state === 'paused') return say('paused_first');
   if (!tasks.campaigns.some(({ calling }) => calling)) return say('campaigns_closed');
@@ -141,7 +141,7 @@ const Campaigns = (desk) => desk.tasks.campaigns.length > 0 && Panel('campaigns'
     ${desk.tasks.campaigns.map(({ title, name, left }) => html`
       <li>${Lines(title || name)}<span class="chip plain">${say('left_to_call', { n: left })}</span></li>`)}
   </ul>
-  <p class="dim small">${campaignObstacle(desk)}</p>`);
+  <p class="dim small">${noCampaignCallReason(desk)}</p>`);
 
 /** @param {Desk} desk */
 const Reviews = ({ reviews }) => reviews.length > 0 && Panel('reviews', say('reviews'), html`

@@ -23,7 +23,7 @@ export async function startLead(desk) {
   if (!conversation) return;
   const { interest, interests } = valuesOf(conversation);
   if (!interest && interests?.length) {
-    const chosen = await choose(say('lead_title'), interests.map((one) => [one, one]));
+    const chosen = await choose(say('lead_title'), interests.map((name) => [name, name]));
     if (!chosen) return;
     edit(conversation, { interest: chosen });
   }
@@ -38,17 +38,17 @@ function ProductField(conversation) {
   /** @param {string} text */
   const type = (text) => {
     conversation.productText = text;
-    const product = matches.find((one) => productLabel(one) === text);
+    const product = matches.find((match) => productLabel(match) === text);
     if (product || !text) edit(conversation, { product: product?.id ?? '' });
     else products.type(text);
   };
-  const isUnresolved = productText && !matches.some((one) => productLabel(one) === productText);
+  const isUnresolved = productText && !matches.some((match) => productLabel(match) === productText);
   const onChange = () => isUnresolved && !products.isStale && matches.length === 1 && type(productLabel(matches[0]));
   const text = productText ?? (call.lead?.product ? productLabel(call.lead.product) : '');
   return html`
     ${Field('lead-product', say('lead_product'), text, type,
       { list: 'lead-products', maxlength: 100, placeholder: say('lead_search'), onChange })}
-    <datalist id="lead-products">${matches.map((one) => html`<option value=${productLabel(one)} />`)}</datalist>
+    <datalist id="lead-products">${matches.map((match) => html`<option value=${productLabel(match)} />`)}</datalist>
     ${isUnresolved && SaveStatus(products.error || say(matches.length ? 'lead_choose' : 'nothing_found'))}`;
 }
 
@@ -62,7 +62,7 @@ export function Lead(desk, conversation) {
   };
   return Panel('lead', say('key_lead'), html`
     <p class="row" role="group" aria-label=${say('lead_title')}>
-      ${interests?.map((one) => Button(one, () => edit(conversation, { interest: one }), { pressed: one === interest }))}
+      ${interests?.map((name) => Button(name, () => edit(conversation, { interest: name }), { pressed: name === interest }))}
     </p>
     ${ProductField(conversation)}
     ${Field('lead-note', say('key_note'), note ?? '', (text) => edit(conversation, { note: text }), { maxlength: 300 })}
@@ -78,7 +78,7 @@ const callLead = (lead) => send({ type: 'lead_call', lead });
 
 /** @param {Desk} desk */
 export async function pickLead({ leads }) {
-  const lead = await choose(say('leads_due'), leads.map((one) => [joined(one.name, details(one)), one.id]));
+  const lead = await choose(say('leads_due'), leads.map((due) => [joined(due.name, details(due)), due.id]));
   if (lead) await callLead(lead);
 }
 

@@ -3,8 +3,8 @@
 /** @import { Thread } from './thread.js' */
 /** @import { Addressing, Message } from './types.js' */
 
-/** @param {string | null | undefined} one @param {string | null | undefined} other */
-export const isSameAddress = (one, other) => one?.toLowerCase() === other?.toLowerCase();
+/** @param {string | null | undefined} a @param {string | null | undefined} b */
+export const isSameAddress = (a, b) => a?.toLowerCase() === b?.toLowerCase();
 
 /** The addresses in a field as typed or pasted, such as `"Meyer, Anna" <a@b.example>; c@d.example`. @param {string[]} typed */
 export const parseAddresses = (typed) => typed.join(',').replace(/"[^"]*"\s*</g, '<').split(/[,;，；\n]|(?<=>)/)

@@ -24,7 +24,7 @@ const save = ({ call, values }) => attempt(async () => {
 
 /** Saves what was typed, and skips the rest. @param {string} agent @param {typeof typed} input */
 async function skip(agent, input) {
-  const reason = await choose(say('skip_title'), SKIP_REASONS.map((one) => [say(`skip_${one}`), one]));
+  const reason = await choose(say('skip_title'), SKIP_REASONS.map((code) => [say(`skip_${code}`), code]));
   if (!reason || !(await save(input))) return;
   const path = `/v1/agents/${encodeURIComponent(agent)}/skip-fields`;
   await attempt(() => store.link.write('POST', path, { reason, call: input.call }, true));
@@ -40,7 +40,7 @@ export function RequiredFields(desk) {
     /** @param {string} text */
     const onInput = (text) => typed.values.set(name, text);
     return choices.length
-      ? Select(id, title, value, onInput, ['', ...choices].map((one) => [one, one]), { disabled: !editable })
+      ? Select(id, title, value, onInput, ['', ...choices].map((choice) => [choice, choice]), { disabled: !editable })
       : Field(id, title, value, onInput, { class: '', disabled: !editable });
   });
   const isEditable = missing.some(({ editable }) => editable);

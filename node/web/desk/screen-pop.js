@@ -81,7 +81,7 @@ export function CustomerPanels(desk, thread) {
   const cases = openCases(desk);
   return html`
     ${cases.length > 0 && Panel('open-cases', say('open_cases'),
-      html`<ul class="list">${cases.map((one) => OpenCase(desk, one))}</ul>`)}
+      html`<ul class="list">${cases.map((caseRow) => OpenCase(desk, caseRow))}</ul>`)}
     ${Profile(desk)}
     ${Timeline(desk, thread)}`;
 }
@@ -171,17 +171,17 @@ export function Offer(desk, isAnswered) {
       </p>`}`);
 }
 
-/** @param {Desk} desk @param {Case} one */
-const OpenCase = (desk, one) => html`
+/** @param {Desk} desk @param {Case} caseRow */
+const OpenCase = (desk, caseRow) => html`
   <li>
-    ${Lines(caseName(one), joined(
-      one.step,
-      displayName(desk, one.owner),
-      one.due_at && say('due', { time: appointment(one.due_at) }),
-      one.call_back_at && say('calls_again', { time: appointment(one.call_back_at) }),
+    ${Lines(caseName(caseRow), joined(
+      caseRow.step,
+      displayName(desk, caseRow.owner),
+      caseRow.due_at && say('due', { time: appointment(caseRow.due_at) }),
+      caseRow.call_back_at && say('calls_again', { time: appointment(caseRow.call_back_at) }),
     ))}
-    ${desk.call?.cases.some(({ id }) => id === one.id) && html`<span class="chip">${say('this_call')}</span>`}
-    ${(one.overdue || (one.due_at && one.due_at < desk.at)) && html`<span class="chip error">${say('overdue')}</span>`}
+    ${desk.call?.cases.some(({ id }) => id === caseRow.id) && html`<span class="chip">${say('this_call')}</span>`}
+    ${(caseRow.overdue || (caseRow.due_at && caseRow.due_at < desk.at)) && html`<span class="chip error">${say('overdue')}</span>`}
   </li>`;
 
 /** @param {Desk} desk */

@@ -37,7 +37,7 @@ export class SipSocket {
   /** @type {(() => void) | null} */
   #stopTicking = null;
   #now = 0;
-  #heardAt = 0;
+  #lastReceivedAt = 0;
   /** @type {number | null} */
   #pingedAt = null;
   /** A hang-up that may have gone into a dead connection. */
@@ -83,7 +83,7 @@ export class SipSocket {
   }
 
   #tick() {
-    if (this.#now - this.#heardAt >= IDLE_MS && this.#current) {
+    if (this.#now - this.#lastReceivedAt >= IDLE_MS && this.#current) {
       this.#pingedAt ??= this.#now;
       this.#current.send(PING);
       if (this.#now - this.#pingedAt >= PONG_TIMEOUT_MS) this.#setAlive(false);
@@ -120,7 +120,7 @@ export class SipSocket {
   #abort(server) {
     if (!server.attempt) return;
     close(server.attempt);
-    const backoff = Math.random() * Math.min((this.#now - this.#heardAt) / 4, BACKOFF_MAX_MS);
+    const backoff = Math.random() * Math.min((this.#now - this.#lastReceivedAt) / 4, BACKOFF_MAX_MS);
     Object.assign(server, { attempt: null, dueAt: this.#now + backoff });
   }
 
@@ -146,7 +146,7 @@ export class SipSocket {
   }
 
   #onResponse() {
-    this.#heardAt = this.#now;
+    this.#lastReceivedAt = this.#now;
     this.#pingedAt = null;
     this.#unconfirmedBye = '';
     this.#servers.forEach((server) => this.#abort(server));

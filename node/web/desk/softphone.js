@@ -246,7 +246,7 @@ async function renew() {
 function register(JsSIP, { servers, domain, login, password }) {
   socket = new SipSocket(servers, () => store.link.latency, redraw);
   const saved = savedCall(extension);
-  const own = new JsSIP.UA({
+  const ua = new JsSIP.UA({
     sockets: [socket],
     uri: `sip:${extension}@${domain}`,
     authorization_user: login,
@@ -260,29 +260,29 @@ function register(JsSIP, { servers, domain, login, password }) {
     no_answer_timeout: 600,
   });
   // A browser hides why a WebSocket was refused.
-  const unreachable = setTimeout(() => own === userAgent && warn(say('phone_unreachable', { server: servers[0], origin: location.origin })), CONNECT_MS);
-  own.on('connected', () => {
+  const unreachable = setTimeout(() => ua === userAgent && warn(say('phone_unreachable', { server: servers[0], origin: location.origin })), CONNECT_MS);
+  ua.on('connected', () => {
     clearTimeout(unreachable);
     verifyCall();
-    resumeOrRegister(own);
+    resumeOrRegister(ua);
   });
-  own.on('disconnected', () => {
+  ua.on('disconnected', () => {
     const { call } = softphone;
-    if (!call || own !== userAgent) return;
+    if (!call || ua !== userAgent) return;
     // The INVITE transaction of a ringing call ends with its connection.
     if (!call.isAnswered) discardCall(call);
     else if (isConnected()) call.isUnverified = true;
   });
-  own.on('registered', redraw);
-  own.on('unregistered', redraw);
-  own.on('registrationFailed', async () => {
+  ua.on('registered', redraw);
+  ua.on('unregistered', redraw);
+  ua.on('registrationFailed', async () => {
     await sleep(RETRY_MS);
     await renew().catch(() => {});
-    if (own === userAgent && own.isConnected()) own.register();
+    if (ua === userAgent && ua.isConnected()) ua.register();
   });
-  own.on('newRTCSession', (invitation) => onInvite(own, invitation));
-  userAgent = own;
-  own.start();
+  ua.on('newRTCSession', (invitation) => onInvite(ua, invitation));
+  userAgent = ua;
+  ua.start();
 }
 
 /** Asks whether the PBX still has the call. The request also moves the dialog to the new connection. */
@@ -321,14 +321,14 @@ function onReplaces(session, { accept, reject }) {
 
 /**
  * A saved call comes first. The PBX treats a new registration as a reboot, and would probe a dialog that we lack.
- * @param {UserAgent} own
+ * @param {UserAgent} ua
  */
-function resumeOrRegister(own) {
-  if (own !== userAgent || !own.isConnected()) return;
+function resumeOrRegister(ua) {
+  if (ua !== userAgent || !ua.isConnected()) return;
   const saved = !softphone.call && savedCall(extension);
-  if (!saved || !microphone) return own.register();
+  if (!saved || !microphone) return ua.register();
   // `onInvite` readdresses the request.
-  const session = own.call(extension, { mediaStream: microphone, pcConfig: { iceServers } });
+  const session = ua.call(extension, { mediaStream: microphone, pcConfig: { iceServers } });
   if (saved.isMuted) session.mute();
   // JsSIP adds the track only later.
   for (const track of microphone.getTracks()) track.enabled = !saved.isMuted;
@@ -338,19 +338,19 @@ function resumeOrRegister(own) {
     detach();
     setTimeout(activateIfEnabled);
   }, RESUME_TIMEOUT_MS + 2 * store.link.latency);
-  session.on('accepted', () => own.register());
-  session.on('failed', () => setTimeout(resumeOrRegister, savedCall(extension) ? RETRY_MS : 0, own));
+  session.on('accepted', () => ua.register());
+  session.on('failed', () => setTimeout(resumeOrRegister, savedCall(extension) ? RETRY_MS : 0, ua));
 }
 
-/** @param {UserAgent} own @param {Invitation} invitation */
-function onInvite(own, { originator, session, request }) {
+/** @param {UserAgent} ua @param {Invitation} invitation */
+function onInvite(ua, { originator, session, request }) {
   if (softphone.call?.isUnverified && hasLostMedia(softphone.call)) discardCall(softphone.call);
   if (softphone.call) return session.terminate({ status_code: 486 });
   const resumed = originator === 'local' && savedCall(extension);
   const saved = resumed || {
     ...dialogOf(request),
-    contact: String(own.contact.uri),
-    instance: own.configuration.instance_id,
+    contact: String(ua.contact.uri),
+    instance: ua.configuration.instance_id,
     name: session.remote_identity.display_name || session.remote_identity.uri.user,
     since: Date.now(),
     isMuted: false,

@@ -133,12 +133,12 @@ export async function attempt(request) {
 export function send(command) {
   const text = JSON.stringify(command);
   if (pending?.text === text) return pending.result;
-  const own = { text, result: attempt(() => store.link.command(command)) };
-  pending = own;
-  own.result.then((isDone) => (isDone ? lastRefresh : undefined)).then(() => {
-    if (pending === own) pending = null;
+  const request = { text, result: attempt(() => store.link.command(command)) };
+  pending = request;
+  request.result.then((isDone) => (isDone ? lastRefresh : undefined)).then(() => {
+    if (pending === request) pending = null;
   });
-  return own.result;
+  return request.result;
 }
 
 /** Another person may be using a signed-out agent's phone, so it rings normally. */

@@ -135,7 +135,7 @@ export async function sendAnd(thread, next) {
   if (!thread.hasDraft) return focus('reply');
   if (thread.hasUnreadBelow) return warn(say('read_first'));
   if ((next === 'close' && !(await ensureOutcome(thread))) || !(await thread.sendReply())) return;
-  const needsAgent = () => thread.fetchPage(seen).then((page) => page.some((one) => one.sender === 'customer' || hasFailed(one)), () => true);
+  const needsAgent = () => thread.fetchPage(seen).then((page) => page.some((message) => message.sender === 'customer' || hasFailed(message)), () => true);
   if (!(await needsAgent())) {
     // The server reopens it only for what happens after the command.
     if (!(await (next === 'close' ? closeThread(thread) : park(thread, next))) || !(await needsAgent())) return;
@@ -160,8 +160,9 @@ export function correctAddress(thread, { seq, undelivered, to, cc }) {
     redraw();
   };
   const fields = () => [
-    Select('failed-address', say('failed_address'), command.replaces, (one) => edit({ replaces: one, to: one }), failed.map((one) => [one, one])),
-    Field('new-address', say('new_address'), command.to, (one) => edit({ to: one.trim() }), { inputmode: 'email', required: true, autofocus: true }),
+    Select('failed-address', say('failed_address'), command.replaces, (address) => edit({ replaces: address, to: address }),
+      failed.map((address) => [address, address])),
+    Field('new-address', say('new_address'), command.to, (address) => edit({ to: address.trim() }), { inputmode: 'email', required: true, autofocus: true }),
   ];
   const submit = () => store.link.write('POST', `${thread.path}/commands`, command, false);
   return openForm(say('correct_address'), say('resend'), fields, submit, { owner: thread });

@@ -19,7 +19,7 @@ import { Avatar, Button, Field, Icon, Panel, Select, html, joined, submitting, w
 async function linkCase(thread) {
   /** @type {[string, CaseKind | Case][]} */
   const choices = thread.context?.case_kinds.map((kind) => [say('new_case', { kind: kind.title || kind.name }), kind]) ?? [];
-  for (const one of thread.context?.card?.cases ?? []) choices.push([caseName(one), one]);
+  for (const caseRow of thread.context?.card?.cases ?? []) choices.push([caseName(caseRow), caseRow]);
   const chosen = await choose(say('case_title'), choices, { owner: thread });
   const linked = chosen && ('id' in chosen ? chosen : await createCase(thread, chosen));
   if (linked) await thread.command('link', { case: linked.id });

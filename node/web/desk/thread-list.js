@@ -74,7 +74,7 @@ export const ThreadList = (desk) => [[...threads.values()].map((thread) => Item(
 /** @param {Desk} desk */
 export const OwnedList = (desk) => ['assigned', 'pending', 'snoozed'].map((group) => {
   const members = [...owned.values()].filter(({ row }) => group === (['pending', 'snoozed'].includes(row.state) ? row.state : 'assigned'));
-  if (group === 'snoozed') members.sort((one, other) => Date.parse(one.row.snoozed_until ?? '') - Date.parse(other.row.snoozed_until ?? ''));
+  if (group === 'snoozed') members.sort((a, b) => Date.parse(a.row.snoozed_until ?? '') - Date.parse(b.row.snoozed_until ?? ''));
   return members.length > 0 && html`
     <details key=${group} id="owned-${group}" class="owned" open>
       <summary>${say(`state_${group}`)} <span class="chip plain">${members.length}</span></summary>

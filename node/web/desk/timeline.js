@@ -73,7 +73,7 @@ export function Timeline(desk, thread) {
   const entries = [
     ...rows.map((row) => ({ at: row.started_at, item: PastConversation(row) })),
     ...contacts.map((contact) => ({ at: contact.at, item: PastContact(desk, contact) })),
-  ].sort((one, other) => other.at.localeCompare(one.at));
+  ].sort((a, b) => b.at.localeCompare(a.at));
   return Boolean(entries.length || next || pages?.error) && Panel('contacts', say('contacts'), html`
     <ul class="list">${entries.map(({ item }) => item)}</ul>
     ${pages?.error && [Failure(pages.error), Button(say('load_again'), () => pages.type(''), { tone: 'link' })]}

@@ -31,7 +31,7 @@ export async function finish(desk, outcome) {
 
 /** The open level of the outcome tree. @param {Desk} desk */
 const outcomesOf = (desk) => (selected(desk)?.outcomePath ?? []).reduce(
-  (level, name) => level.find((one) => one.name === name)?.children ?? [],
+  (level, name) => level.find((outcome) => outcome.name === name)?.children ?? [],
   desk.outcomes.tree,
 );
 

@@ -76,7 +76,7 @@ function drawQrCode(rows) {
 }
 
 /** @param {string} id of the form @param {string} setting @param {() => object} body @param {string} confirmation */
-function savesSetting(id, setting, body, confirmation) {
+function bindSettingForm(id, setting, body, confirmation) {
   onSubmit(id, async (form) => {
     await send('PUT', `/v1/session/${setting}`, body());
     if (setting === 'totp') secret = null;
@@ -87,10 +87,10 @@ function savesSetting(id, setting, body, confirmation) {
 }
 
 translatePage();
-savesSetting('password-card', 'password', () => ({ password: field('password').value, new_password: newPassword() }), 'password_saved');
-savesSetting('totp-enable', 'totp', () => ({ password: field('enable-password').value, secret, code: field('code').value }), 'totp_enabled');
-savesSetting('totp-disable', 'totp', () => ({ password: field('disable-password').value }), 'totp_disabled');
-savesSetting('pin-card', 'pin', () => ({ pin: field('pin').value }), 'pin_saved');
+bindSettingForm('password-card', 'password', () => ({ password: field('password').value, new_password: newPassword() }), 'password_saved');
+bindSettingForm('totp-enable', 'totp', () => ({ password: field('enable-password').value, secret, code: field('code').value }), 'totp_enabled');
+bindSettingForm('totp-disable', 'totp', () => ({ password: field('disable-password').value }), 'totp_disabled');
+bindSettingForm('pin-card', 'pin', () => ({ pin: field('pin').value }), 'pin_saved');
 
 onSubmit('totp-begin', async () => {
   const key = await send('POST', '/v1/session/totp');

@@ -82,7 +82,7 @@ function Add() {
 export function Scores() {
   const total = store.scores.total?.[0];
   const period = filters().get('period') ?? '30d';
-  const periods = [...new Set([...PERIODS, period])].map((one) => [one, PERIODS.includes(one) ? say(`qa_${one.replace('-', '_')}`) : one]);
+  const periods = [...new Set([...PERIODS, period])].map((name) => [name, PERIODS.includes(name) ? say(`qa_${name.replace('-', '_')}`) : name]);
   const tiles = total && [
     [say('qa_count'), total.reviews],
     [say('qa_score'), percent(total.score_permille)],

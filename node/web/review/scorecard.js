@@ -95,7 +95,8 @@ function Result({ id, form, evaluations }, latest) {
     ${feedback && html`<blockquote class="prose">${feedback}</blockquote>`}
     <small class="dim">${joined(latest.by, moment(latest.at))}</small>
     <ul class="list">
-      ${form.criteria.map((one) => html`<li>${Question(one)}<span class="chip ${tone(one)}">${ratingLabel(one, answers[one.name])}</span></li>`)}
+      ${form.criteria.map((criterion) =>
+        html`<li>${Question(criterion)}<span class="chip ${tone(criterion)}">${ratingLabel(criterion, answers[criterion.name])}</span></li>`)}
     </ul>
     ${evaluations.length > 1 && html`
       <details><summary>${say('qa_earlier')}</summary><ul class="list">${evaluations.slice(0, -1).map(Feedback)}</ul></details>`}`,
@@ -105,7 +106,7 @@ function Result({ id, form, evaluations }, latest) {
 /** @param {Review} review @param {Calibration} result */
 function Comparison({ form, evaluations }, result) {
   const Row = (/** @type {string} */ title, /** @type {(evaluation: Evaluation) => unknown} */ cell, differs = false) => html`
-    <tr class=${differs ? 'note' : ''}><th scope="row">${differs && '≠ '}${title}</th>${evaluations.map((one) => html`<td>${cell(one)}</td>`)}</tr>`;
+    <tr class=${differs ? 'note' : ''}><th scope="row">${differs && '≠ '}${title}</th>${evaluations.map((evaluation) => html`<td>${cell(evaluation)}</td>`)}</tr>`;
   const signed = new Intl.NumberFormat('en', { signDisplay: 'exceptZero' });
   return Panel('scorecard', form.title, html`
     ${Facts([[say('qa_median'), percent(result.median_permille)], [say('qa_spread'), result.spread_permille / 10]])}
@@ -113,7 +114,8 @@ function Comparison({ form, evaluations }, result) {
       <table>
         <thead><tr><th scope="col">${say('qa_criterion')}</th>${evaluations.map(({ by }) => html`<th scope="col">${by}</th>`)}</tr></thead>
         <tbody>
-          ${form.criteria.map((one) => Row(one.title, ({ answers }) => ratingLabel(one, answers[one.name]), result.disagreements.includes(one.name)))}
+          ${form.criteria.map((criterion) =>
+            Row(criterion.title, ({ answers }) => ratingLabel(criterion, answers[criterion.name]), result.disagreements.includes(criterion.name)))}
           ${Row(say('qa_score'), ScoreChip)}
           ${Row(say('qa_deviation'), ({ by }) => signed.format(result.deviations_permille[by] / 10))}
         </tbody>

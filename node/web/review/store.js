@@ -94,8 +94,8 @@ export function setFilter(name, value) {
 }
 
 export async function refresh() {
-  const own = ++generation;
-  const isCurrent = () => own === generation;
+  const started = ++generation;
+  const isCurrent = () => started === generation;
   const loaders = [loadList, openId() ? loadReview : loadScores];
   const results = await Promise.all(loaders.map((load) => attempt(() => load(isCurrent))));
   if (results.every(Boolean) && store.error === say('no_contact')) redraw({ error: '' });

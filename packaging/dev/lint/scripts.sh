@@ -23,7 +23,7 @@ is_test() {
 }
 
 # Prints the install directory of the tools pinned in the file $1.
-tools_folder() {
+tools_dir() {
     echo "$cache/tools/lint-$(sha256sum <"$1" | cut -c1-12)"
 }
 
@@ -53,7 +53,7 @@ if [ ${#shell[@]} -gt 0 ]; then
 fi
 
 if [ ${#python[@]} -gt 0 ]; then
-    tools=$(tools_folder "$config/requirements.txt")
+    tools=$(tools_dir "$config/requirements.txt")
     if [ ! -e "$tools/installed" ]; then
         python3 -c 'import ensurepip' 2>/dev/null || packaging/setup.sh apt python3-venv
         python3 -m venv --clear "$tools"
@@ -70,7 +70,7 @@ if [ ${#python[@]} -gt 0 ]; then
 fi
 
 if [ ${#web[@]} -gt 0 ]; then
-    tools=$(tools_folder "$config/package.json")
+    tools=$(tools_dir "$config/package.json")
     if [ ! -e "$tools/installed" ]; then
         command -v npm >/dev/null || packaging/setup.sh apt npm
         install -D -m 644 -t "$tools" "$config/package.json"

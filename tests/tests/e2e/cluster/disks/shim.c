@@ -16,12 +16,12 @@
 #include <sys/types.h>
 #include <unistd.h>
 
-static int told(char *word, size_t size) {
+static int read_fault(char *mode, size_t size) {
     const char *path = getenv("STROWGER_FAULT");
     FILE *file = path ? fopen(path, "r") : NULL;
     if (!file)
         return 0;
-    int read = fgets(word, (int)size, file) != NULL;
+    int read = fgets(mode, (int)size, file) != NULL;
     fclose(file);
     return read;
 }
@@ -38,37 +38,37 @@ static int is_log(int fd) {
 
 /* Returns 0 to proceed, or -1 with errno set. A torn write kills the process. */
 static int fault(int fd, const void *data, size_t size) {
-    char word[16] = "";
-    if (!is_log(fd) || !told(word, sizeof word))
+    char mode[16] = "";
+    if (!is_log(fd) || !read_fault(mode, sizeof mode))
         return 0;
-    if (strncmp(word, "eio", 3) == 0) {
+    if (strncmp(mode, "eio", 3) == 0) {
         errno = EIO;
         return -1;
     }
-    while (!data && strncmp(word, "hang", 4) == 0) {
+    while (!data && strncmp(mode, "hang", 4) == 0) {
         usleep(20000);
-        if (!told(word, sizeof word))
+        if (!read_fault(mode, sizeof mode))
             return 0;
     }
-    if (strncmp(word, "torn", 4) == 0 && data && size > 1) {
-        ssize_t (*plain)(int, const void *, size_t) = dlsym(RTLD_NEXT, "write");
-        plain(fd, data, size / 2);
+    if (strncmp(mode, "torn", 4) == 0 && data && size > 1) {
+        ssize_t (*real)(int, const void *, size_t) = dlsym(RTLD_NEXT, "write");
+        real(fd, data, size / 2);
         kill(getpid(), SIGKILL);
     }
     return 0;
 }
 
 ssize_t write(int fd, const void *data, size_t size) {
-    ssize_t (*plain)(int, const void *, size_t) = dlsym(RTLD_NEXT, "write");
-    return fault(fd, data, size) ? -1 : plain(fd, data, size);
+    ssize_t (*real)(int, const void *, size_t) = dlsym(RTLD_NEXT, "write");
+    return fault(fd, data, size) ? -1 : real(fd, data, size);
 }
 
 int fdatasync(int fd) {
-    int (*plain)(int) = dlsym(RTLD_NEXT, "fdatasync");
-    return fault(fd, NULL, 0) ? -1 : plain(fd);
+    int (*real)(int) = dlsym(RTLD_NEXT, "fdatasync");
+    return fault(fd, NULL, 0) ? -1 : real(fd);
 }
 
 int fsync(int fd) {
-    int (*plain)(int) = dlsym(RTLD_NEXT, "fsync");
-    return fault(fd, NULL, 0) ? -1 : plain(fd);
+    int (*real)(int) = dlsym(RTLD_NEXT, "fsync");
+    return fault(fd, NULL, 0) ? -1 : real(fd);
 }
