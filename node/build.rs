@@ -6,8 +6,8 @@ mod version;
 use std::path::Path;
 use std::{fs, io};
 
-/// What defines a level: the sources of `apply`, and the listings of the records outside it. Hashing sources also
-/// catches a changed decision that no golden log exercises.
+/// The inputs that define a feature level: the sources of `apply`, and the encoding listings of the records outside it.
+/// Hashing sources also catches a behaviour change that no golden log exercises.
 const DEFINITION: [&str; 7] = [
     "../actors/engine/src",
     "../actors/model/src",
@@ -38,7 +38,7 @@ fn main() -> io::Result<()> {
     Ok(())
 }
 
-/// Comments, indentation and line endings do not count.
+/// Ignores comments, indentation and line endings.
 fn hash_sources(path: &Path, hash: &mut u32) -> io::Result<()> {
     if path.is_dir() {
         let entries = fs::read_dir(path)?.map(|entry| Ok(entry?.path()));

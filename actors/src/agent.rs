@@ -1,4 +1,4 @@
-//! The actor of a signed-in agent: the phone probe, desktop presence, and progressive dialing.
+//! The actor of a signed-in agent: the phone probe, desktop presence, and progressive dialling.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,11 +19,11 @@ use crate::probe::{Probes, Target};
 
 /// An open desktop is reported every 5 s; two reports may be lost.
 const DESKTOP_TIMEOUT: Duration = Duration::from_secs(16);
-/// The shortest time between two campaign calls of an agent, in case they fail at once.
+/// The minimum time between an agent's campaign calls, in case they fail immediately.
 const DIAL_INTERVAL: Duration = Duration::from_secs(1);
 /// The delay after a request that started no call, for example because the trunks were full.
 const DIAL_RETRY: Duration = Duration::from_secs(10);
-/// The same if the obstacle needs an operator, such as an extension that may not call out.
+/// The delay if the cause needs an operator to fix it, such as an extension that may not dial out.
 const DIAL_RETRY_BLOCKED: Duration = Duration::from_secs(60);
 
 pub type AgentActor = EntityActor<Agent>;
@@ -61,6 +61,8 @@ impl Agent {
 
     /// Publishes a change of presence, and returns when the desktop times out.
     fn track_desktop(&mut self, context: &ActorContext) -> Option<Instant> {
+        // A new actor waits a full timeout for the first report, so that a restart or move does not declare an open
+        // desktop closed.
         let expiry = self.desktop_seen.unwrap_or(self.started) + DESKTOP_TIMEOUT;
         let is_open = Instant::now() < expiry;
         let is_known = !is_open || self.desktop_seen.is_some();
@@ -111,6 +113,7 @@ async fn dial(context: Arc<ActorContext>, agent: TenantKey<AgentId>, changed: Ar
             changed.notified().await;
         }
         let permit = context.dials.acquire().await;
+        // Before the state is read, so that an entry applied during the checks below still ends the wait.
         applied.mark_unchanged();
         let campaigns = context.state.read().dialable_campaigns(&agent);
         let held_until = campaigns
@@ -118,6 +121,7 @@ async fn dial(context: Arc<ActorContext>, agent: TenantKey<AgentId>, changed: Ar
             .map(|name| context.state.read().campaign_held_until(&(agent.0.clone(), name.clone())))
             .min();
         if let Some(wait_ms @ 1..) = held_until.map(|until| until.since(effects.now())) {
+            // Released before sleeping, since all agents on the node share these few permits.
             drop(permit);
             sleep(Duration::from_millis(wait_ms).min(DIAL_RETRY)).await;
             continue;

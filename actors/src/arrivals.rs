@@ -1,12 +1,12 @@
-//! Limits how many new calls, or registrations, wait for their commit at once.
+//! Adaptive limit on the new calls, or registrations, that are waiting for their commit.
 //!
-//! If more arrive than the cluster can commit, all of them would wait until their senders have given up, and all
-//! work would be done for nobody. So when one has waited nearly that long behind many others, the limit falls to
-//! as many as the cluster commits in good time, and it sinks on while commits are slow. Whatever comes beyond it is
-//! refused before anything is done for it. The limit rises again while commits are quick and it is needed.
+//! If more arrive than the cluster can commit, they would all time out and the work would be wasted. So when a request
+//! nearly times out behind many others, the limit drops to what the cluster can commit in time, and it keeps falling
+//! while commits are slow. Excess requests are shed before any work is done for them. The limit grows again while
+//! commits are fast and it is being used.
 //!
-//! Slow commits alone refuse nobody: there is room for [`limits::ARRIVALS_MIN`]. It is left for fewer only if it was
-//! full and everybody has waited in vain for longer than any election takes. Calls under way do not pass here.
+//! Slow commits alone do not push the limit below [`limits::ARRIVALS_MIN`]. It goes lower only if it was saturated and
+//! every request has timed out for longer than any election takes. Established calls do not pass through here.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -16,7 +16,7 @@ use smart_default::SmartDefault;
 
 use crate::limits;
 
-/// The arrivals of one kind at this node. Cheap to clone.
+/// The limiter for one kind of arrival at this node. Cheap to clone.
 #[derive(Clone, Debug, Default)]
 pub struct ArrivalLimiter {
     window: Arc<Mutex<Window>>,
@@ -25,54 +25,55 @@ pub struct ArrivalLimiter {
 #[derive(Debug, SmartDefault)]
 struct Window {
     under_way: usize,
-    /// As many may be under way.
+    /// The current concurrency limit.
     #[default(limits::ARRIVALS_AT_FIRST)]
     most: f64,
-    /// When that fell last. Commits that had begun before say nothing new.
+    /// When the limit was last cut. Commits that started earlier carry no new information.
     fell_at: Option<Instant>,
-    /// Since when somebody has waited all the time, and every commit has come too late for its caller.
+    /// Since when requests have been in flight continuously, with every commit timing out.
     in_vain_since: Option<Instant>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ArrivalPriority {
-    /// It comes for the first time.
+    /// A first attempt.
     New,
-    /// It was let in before, was asked for a password, and comes back with one.
+    /// A request that was admitted and challenged, and is now retried with credentials.
     Asked,
-    /// It goes on in any case, such as an emergency call.
+    /// Always admitted, such as an emergency call.
     Certain,
 }
 
-/// One that waits for its commit. Its place is given back when this is dropped.
+/// A slot for one request that is waiting for its commit. Released on drop.
 #[derive(Debug)]
 pub struct ArrivalPermit {
     window: Arc<Mutex<Window>>,
     begun_at: Instant,
-    /// As many were under way then, this one included.
+    /// The number in flight at that time, including this one.
     place: usize,
 }
 
 impl ArrivalLimiter {
-    /// True if a further one with this claim would be refused.
+    /// Whether another request with this priority would be rejected.
     pub fn is_full(&self, claim: ArrivalPriority) -> bool {
         !self.window.lock().has_room(claim)
     }
 
-    /// True if enough are under way to keep the cluster busy. In a flood, more would only make each call wait longer,
-    /// and have its phones repeat their messages.
+    /// Whether enough requests are in flight to keep the cluster busy. In a flood, more would only add latency and
+    /// cause retransmissions.
     pub fn is_saturated(&self) -> bool {
         let window = self.window.lock();
         count(window.under_way) >= window.most.min(limits::ARRIVALS_IN_FLOOD)
     }
 
-    /// The place of a further one; `None` if there is none.
+    /// Acquires a permit; `None` if the limit is reached.
     pub fn try_acquire(&self, claim: ArrivalPriority, now: Instant) -> Option<ArrivalPermit> {
         let mut window = self.window.lock();
         if !window.has_room(claim) {
             return None;
         }
         if window.under_way == 0 {
+            // Timeouts before an idle period are no evidence of a sustained overload.
             window.in_vain_since = None;
         }
         window.under_way += 1;
@@ -89,14 +90,15 @@ impl Window {
         }
     }
 
-    /// The part of the limit that is in use.
+    /// The fraction of the limit that is in use.
     fn share(&self) -> f64 {
         count(self.under_way) / self.most
     }
 
-    /// Takes in how long a commit took that began as number `place` of those under way.
+    /// Adjusts the limit for the latency of a commit that started with `depth` requests in flight.
     fn learn(&mut self, place: f64, (begun_at, now): (Instant, Instant)) {
         let took = now.saturating_duration_since(begun_at);
+        // In an outage, commits time out at any load. Only a nearly full window points to overload.
         let is_in_vain = self.is_in_vain(took, now) && place >= self.most * 0.75;
         if took <= limits::COMMIT_QUICK {
             return self.rise();
@@ -107,6 +109,7 @@ impl Window {
         }
         let least = if is_in_vain { limits::ARRIVALS_LEAST } else { limits::ARRIVALS_MIN };
         let is_old = self.fell_at.is_some_and(|at| begun_at < at);
+        // With few requests in flight, a slow commit is not caused by our load, so shedding would not help.
         if took < limits::COMMIT_SLOW || place <= least || is_old {
             return;
         }
@@ -115,14 +118,14 @@ impl Window {
             self.most = fewer.max(least).min(self.most);
             return;
         }
-        // No more than these were committed in that time.
+        // Scale the observed throughput to the target latency.
         let wanted = if is_in_vain { limits::COMMIT_QUICK } else { limits::COMMIT_WANTED };
         let in_time = place * wanted.as_secs_f64() / took.as_secs_f64();
         self.most = in_time.max(least).min(self.most);
         self.fell_at = Some(now);
     }
 
-    /// True if nobody has got through for so long that no election can be the reason.
+    /// Whether commits have been timing out for too long for an election to be the cause.
     fn is_in_vain(&mut self, took: Duration, now: Instant) -> bool {
         if took < limits::ARRIVAL {
             self.in_vain_since = None;
@@ -132,7 +135,7 @@ impl Window {
         now.saturating_duration_since(since) >= limits::PROPOSE
     }
 
-    /// Commits are quick: more may wait, if they are needed.
+    /// Raises the limit after a fast commit, if it is being used.
     fn rise(&mut self) {
         if self.most < limits::ARRIVALS_MIN {
             self.most += 1.0;
@@ -147,7 +150,7 @@ fn count(number: usize) -> f64 {
 }
 
 impl ArrivalPermit {
-    /// The commit has an outcome, or has taken too long.
+    /// Records that the commit has finished or timed out.
     pub fn committed(self, now: Instant) {
         let (place, times) = (count(self.place), (self.begun_at, now));
         self.window.lock().learn(place, times);
@@ -167,7 +170,7 @@ mod tests {
 
     use super::*;
 
-    /// A cluster that commits this many a second, one after the other.
+    /// A simulated cluster that commits requests in order at a fixed rate.
     struct Cluster {
         arrivals: ArrivalLimiter,
         waiting: VecDeque<ArrivalPermit>,
@@ -175,8 +178,8 @@ mod tests {
     }
 
     impl Cluster {
-        /// For so many seconds, calls arrive and are committed at these rates. Returns how many commits of the last
-        /// second came in time for their callers.
+        /// Simulates arrivals and commits at these per-second rates. Returns how many commits of the last second were
+        /// in time.
         fn run(&mut self, seconds: u32, offered: u32, committed: u32) -> u32 {
             let mut in_time = 0;
             for step in 0..seconds * 100 {
@@ -209,7 +212,7 @@ mod tests {
         let mut cluster = cluster();
         assert_eq!(cluster.run(2, 200, 200), 200);
         assert_eq!(cluster.run(5, 2_000, 200), 200);
-        // Everybody is served again within five seconds.
+        // The backlog clears within five seconds.
         assert_eq!(cluster.run(5, 200, 200), 200);
         assert!(cluster.waiting.len() < 180, "{}", cluster.waiting.len());
     }
@@ -240,7 +243,7 @@ mod tests {
     fn an_outage_leaves_room_for_an_ordinary_load() {
         let arrivals = ArrivalLimiter::default();
         let (mut now, mut waiting) = (Instant::now(), VecDeque::new());
-        // Nothing is committed for ten seconds, while fifty calls a second come and are given up after 900 ms.
+        // Nothing commits for ten seconds, while 50 calls per second arrive and time out after 900 ms.
         for _ in 0..500 {
             now += Duration::from_millis(20);
             if waiting.len() == 45 {

@@ -1,9 +1,8 @@
 //! The actor of one call.
 //!
-//! It knows what this node sees of the call's legs. Whenever that or the committed row changes,
-//! it compares the two, does what remains to be done, and proposes what it saw as observations.
-//! Observations are proposed in order, one proposal at a time, and repeated until they are
-//! committed: merging them twice changes nothing.
+//! It holds this node's observed state of the call's legs. Whenever that or the committed row changes, it reconciles
+//! the two, performs the missing effects, and proposes its observations. Observations are proposed in order, one
+//! proposal at a time, and retried until committed; applying them is idempotent.
 
 mod actor;
 mod admission;
@@ -44,27 +43,26 @@ use crate::ports::{LegEvent, Legs};
 
 #[derive(Debug)]
 pub enum CallMessage {
-    /// The row may have changed, or the interval is over: compare it with the legs.
+    /// The row may have changed, or the periodic timer has fired.
     Look,
     Leg(LegId, LegEvent),
-    /// The call was admitted here after all, with this leg of the caller.
+    /// The call was admitted on this node after all, with this caller leg.
     Admitted(LegId),
-    /// A proposal came back. The number is the tenure in which it was made: replies of an earlier
-    /// tenure are dropped.
+    /// The result of a proposal, with the ownership generation in which it was made. Results from an earlier generation
+    /// are dropped.
     Proposed(u32, Result<Reply, (CommandError, Box<Command>)>),
-    /// Observations may be proposed again.
+    /// The proposal backoff has elapsed.
     Retry,
-    /// The time is over in which the other leg of a bridge may end as well, so that one commit
-    /// covers both.
+    /// The wait for the other leg of a bridge to end, so that one commit covers both, has elapsed.
     Lingered,
     Announce,
     /// The ports of a leg that is to be resumed may be free now.
     Resume,
-    /// A phone that dials during a talk may have pressed its last key, the one with this number.
+    /// The inter-digit timeout for in-call DTMF, with the sequence number of the digit that started it.
     Typed(u32),
-    /// The caller of a menu, flow or mailbox may have pressed the last key, the one with this number.
+    /// The input timeout of a menu, flow or mailbox, with its timer's sequence number.
     Unanswered(u32),
-    /// Something was looked up for the caller of a flow, or not in time. The number is that of the wait.
+    /// The result or timeout of a flow's lookup, with its sequence number.
     Found(u32, MenuAnswer),
     /// Fault injection: panic.
     Crash,
@@ -77,17 +75,17 @@ pub struct CallContext {
     pub commands: CommandClient,
     /// Signalling and media.
     pub legs: Arc<dyn Legs>,
-    /// This node. An actor carries out calls that this node owns, and no others.
+    /// This node. An actor drives only calls that this node owns.
     pub node: NodeId,
 }
 
 pub struct CallStart {
     pub call: CallId,
     pub context: CallContext,
-    /// The caller's leg, when the call was admitted here: it is ended even if the call is over
-    /// before the actor did anything with it.
+    /// The caller's leg, if the call was admitted here. It is ended even if the call is over before the actor has
+    /// handled it.
     pub caller: Option<LegId>,
-    /// Its permit among the live calls of this node.
+    /// The call's permit from this node's call limiter.
     pub permit: Option<CallPermit>,
 }
 
@@ -96,20 +94,19 @@ pub struct CallState {
     context: CallContext,
     observed: CallObserved,
     outbox: Outbox,
-    /// The last proposal failed: wait a little before the next.
+    /// The last proposal failed, and the next one waits for the backoff.
     resting: bool,
     /// Legs whose re-INVITE is answered only after a commit.
     changes: Vec<LegId>,
-    /// Those of them whose commit is under way.
+    /// Re-INVITEd legs whose commit is in flight.
     changing: Vec<LegId>,
     /// The last proposal, while its outcome is unknown.
     unsure: Option<(RequestId, Box<Command>)>,
-    /// The caller's leg, while our SDP answer is made. The caller's answer and the far end's are
-    /// then committed together.
+    /// The caller's leg while our SDP answer is being built. It is then committed together with the far end's answer.
     preparing: Option<LegId>,
-    /// The caller's answer once it is made. It is used again when another phone answers.
+    /// Our answer to the caller once it is built. It is reused if another phone answers.
     ready: Option<Observation>,
-    /// A timer for the next queue announcement runs.
+    /// The timer for the next queue announcement is running.
     announcing: bool,
     /// The other leg of a bridge, while its end is awaited so that one commit covers both ends.
     lingering: Option<LegId>,
@@ -121,18 +118,18 @@ pub struct CallState {
     epoch: Option<u32>,
     /// The service address of the call when this node last owned it, and that address's epoch.
     anchor: Option<(IpAddr, u32)>,
-    /// How often this node has lost the call, or has got it back under another epoch.
+    /// Incremented whenever this node loses the call or regains it under another epoch.
     tenure: u32,
-    /// A leg waits for its ports, and a timer for the next attempt runs.
+    /// A leg is waiting for its ports, and the retry timer is running.
     resuming: bool,
-    /// When this node first tried to resume a leg under the present epoch.
+    /// When this node first tried to resume a leg under the current epoch.
     resuming_since: Option<Instant>,
     /// The progress of confirming the admission.
     admission: admission::Admission,
-    /// Keys of a phone that dials during a talk.
+    /// In-call DTMF collected so far.
     typed: DigitBuffer,
     dtmf_sender: dtmf_sender::DtmfSender,
-    /// Keys of a caller in a menu, flow or mailbox.
+    /// DTMF input in a menu, flow or mailbox.
     prompted: IvrInputState,
     /// A copy of the row as it was last seen. Most messages find it unchanged.
     row: Option<Arc<CallRow>>,
@@ -143,18 +140,20 @@ pub struct CallState {
 }
 
 impl CallState {
-    /// Notes an event of a leg, and queues what has to be committed.
+    /// Applies a leg event, and queues the observations to commit.
     fn leg_event(&mut self, leg: LegId, event: LegEvent, myself: &ActorRef<CallMessage>) {
         let seen = self.observed.legs.entry(leg).or_default();
         match event {
             LegEvent::Alerting { early_media } => {
+                // A late provisional response must not move the leg back to an earlier phase.
                 if seen.phase < LegPhase::Alerting {
                     seen.phase = LegPhase::Alerting;
                 }
                 // A leg that has answered sends no early media any more.
                 let legs = &self.observed.legs;
                 let over = |early: LegId| legs.get(&early).is_none_or(|l| l.phase >= LegPhase::Up);
-                // The announcements of one mobile network say nothing about the other phones that ring.
+                // Early media from one external leg, such as a mobile network's announcement, does not apply to the
+                // other ringing phones.
                 if early_media
                     && self.observed.early.is_none_or(over)
                     && !self.leg_matches(leg, |row| row.external.is_some())
@@ -173,8 +172,8 @@ impl CallState {
                 self.outbox.push(answered);
                 self.build_answer_with(leg);
             }
-            // The answer crossed our CANCEL and changes nothing for the call. Commit it all the
-            // same: a new owner of the leg needs its dialog to end it.
+            // The answer crossed our CANCEL and does not affect the call. Commit it anyway: a new owner of the leg
+            // needs its dialog to end it.
             LegEvent::Answered(answer) if seen.phase == LegPhase::Ending => {
                 self.outbox.push(answer.into_observation(leg));
             }
@@ -187,6 +186,7 @@ impl CallState {
                 if seen.phase != LegPhase::Gone {
                     seen.phase = LegPhase::Gone;
                     let heard = std::mem::take(&mut seen.audio);
+                    // Queued before the leg's end, so that `apply` sees both reports while the leg is still live.
                     self.dial_collected_digits(leg);
                     self.report_hangup_prompt(leg, cause, &heard);
                     self.outbox.push(Observation::LegEnded { leg, sip_call_id, cause, forward, other_than, quality });
@@ -209,6 +209,7 @@ impl CallState {
             }
             LegEvent::Carrier(response) => self.outbox.push(Observation::Carrier { leg, response }),
             LegEvent::Amd(result) => {
+                // With AMD, the callee's wait counts from the result instead of from the answer.
                 self.callee_ready_at = Some(Instant::now());
                 self.outbox.push(Observation::Amd { leg, result });
             }
@@ -232,12 +233,13 @@ impl CallState {
                 match audio {
                     Audio::Prompt(_) => self.observed.greeted = true,
                     Audio::Say(_, Announcement::Waiting(_)) => self.observed.say = None,
-                    // If the caller asks for it again while it plays, it is played once more.
+                    // A request made during playback plays it again.
                     Audio::Advert(_) => self.observed.adverts = self.advert_requests(),
                     Audio::Informs(_) => seen.informed = true,
-                    // Committed behind the last PIN, this would end the call before the caller hears why.
+                    // Confirming this right after the last PIN attempt would end the call before the caller is told
+                    // why.
                     Audio::Say(_, said) if said.is_pin_prompt() || said == Announcement::ConfirmCall => {}
-                    // The leg counts as hearing this until the call ends, so that it is not played again.
+                    // The leg's audio stays set until the call ends, so that it is not played again.
                     Audio::Tone(_)
                     | Audio::Report(_)
                     | Audio::Fax
@@ -264,8 +266,8 @@ impl CallState {
         }
     }
 
-    /// Proposes a key press if the queue in which the caller waits gives that key a meaning. An
-    /// agent's key press ends the announcement that only the agent hears.
+    /// Proposes a DTMF digit if it has a meaning in the call's current state. A digit from an agent skips the whisper
+    /// announcement.
     fn key_pressed(&mut self, leg: LegId, key: DtmfDigit) {
         let seen = self.observed.legs.get_mut(&leg);
         if seen.is_some_and(|seen| matches!(seen.audio, Audio::Whisper(_))) {
@@ -282,9 +284,8 @@ impl CallState {
         }
     }
 
-    /// The agent has heard the announcement about this caller, or may have. Caller and agent are
-    /// connected now. After the commit of this, the caller does not return to the queue when the
-    /// agent hangs up.
+    /// Marks the whisper announcement as played, which bridges caller and agent. Once this is committed, the caller is
+    /// no longer requeued if the agent hangs up.
     fn introduced(&mut self, leg: LegId) {
         if self.leg_matches(leg, LegRow::is_unconfirmed) {
             return;
@@ -295,9 +296,10 @@ impl CallState {
         }
     }
 
-    /// The far end of a ringing call answered. Make our SDP answer to the caller at once, so that
-    /// one commit covers both answers. The caller is sent nothing before that commit.
+    /// Builds our SDP answer to the caller as soon as the far end answers, so that one commit covers both answers.
+    /// Nothing is sent to the caller before that commit.
     fn build_answer_with(&mut self, answered: LegId) {
+        // A leg that needs answer confirmation may be a voicemail system, so the caller is not answered yet.
         if self.leg_matches(answered, LegRow::is_unconfirmed) {
             return;
         }
@@ -316,7 +318,7 @@ impl CallState {
                 self.context.legs.build_answer(&row, caller);
                 self.reconnect_audio(caller);
             }
-            // Our answer was made for another phone, whose own answer came too late.
+            // Our answer was built for another phone, whose own answer came too late.
             Some(LegPhase::Proposed) => {
                 if let Some(ready) = self.ready.clone() {
                     self.outbox.push(ready);
@@ -350,8 +352,9 @@ impl CallState {
         state.calls.get(&self.call).is_some_and(|row| test(&state, row))
     }
 
-    /// Proposes the queued observations, unless a proposal is under way.
+    /// Proposes the queued observations, unless a proposal is in flight.
     fn flush(&mut self, myself: &ActorRef<CallMessage>) {
+        // Another observation is about to follow, and one commit should cover both.
         if self.preparing.is_some() || self.lingering.is_some() {
             return;
         }
@@ -367,11 +370,12 @@ impl CallState {
             warn!(call = %self.call, "call outbox overflow: dropping uncommitted observations");
             self.outbox.truncate(limits::OUTBOX_MAX);
         }
-        // If the outcome of the last proposal is unknown, repeat it under the same id: it is
-        // applied once.
+        // If the last proposal's outcome is unknown, retry it under the same ID, so that it is applied only once.
         let (request, command) = match self.unsure.take() {
             Some((request, command)) => (Some(request), command),
             None => {
+                // Only a new proposal contains these session changes. A retry repeats the old command, so its result
+                // must not answer them.
                 self.changing.append(&mut self.changes);
                 (None, Box::new(self.outbox.propose(self.call, epoch)))
             }
@@ -384,21 +388,21 @@ impl CallState {
                 None => commands.propose(&command, deadline).await,
             };
             let result = result.map_err(|why| (why, command));
-            // The actor may have stopped meanwhile; then nobody needs the reply.
+            // The actor may have stopped in the meantime, in which case the reply is not needed.
             let _ = myself.cast(CallMessage::Proposed(tenure, result));
         });
     }
 
-    /// Takes in the reply to a proposal.
+    /// Handles the result of a proposal.
     fn proposed(&mut self, result: Result<Reply, (CommandError, Box<Command>)>, myself: &ActorRef<CallMessage>) {
         let (merged, agreed) = match result {
             Ok(Reply::Refused(Rejection::NotFound(_))) => {
-                // The call is over in the log: end the legs that are left here.
+                // The call has ended in the log, so end the legs that remain here.
                 self.seen = true;
                 (true, true)
             }
-            // Another node owns the call; this node will see that in the row soon. Ends and key
-            // presses were merged, changes of the session were not.
+            // Another node owns the call, as the row will soon show. Leg ends and DTMF were merged, but session changes
+            // were not.
             Ok(Reply::Refused(Rejection::Stale)) => {
                 self.reject_transfers();
                 (true, false)
@@ -410,11 +414,12 @@ impl CallState {
             }
             Err(_) => (false, false),
         };
-        // Answer the re-INVITE now: the phone will not wait for a retry. If it is refused, `agree`
-        // also proposes the old session again, since the first proposal may still be committed.
+        // Answer the re-INVITE now, since the phone will not wait for a retry. On rejection, `answer_reinvite` also
+        // proposes the old session again, since the first proposal may still commit.
         for leg in self.changing.drain(..) {
             self.context.legs.answer_reinvite(leg, agreed);
         }
+        // While the outcome is unknown, the observations stay in flight, because the retry covers exactly those.
         if self.unsure.is_none() {
             for leg in self.outbox.finish_proposal(merged) {
                 self.context.legs.end_committed(leg);
@@ -430,7 +435,7 @@ impl CallState {
         }
     }
 
-    /// Does what remains to be done. True when the actor has nothing left to do, ever.
+    /// Reconciles the legs with the row. Returns true if the actor can stop.
     fn reconcile(&mut self, myself: &ActorRef<CallMessage>) -> bool {
         let (row, joined, pause_ms, made) = {
             let state = self.context.state.read();
@@ -461,7 +466,7 @@ impl CallState {
         }
         match row {
             Some(_) => self.seen = true,
-            // This node has not applied the entry yet that made the call.
+            // This node has not yet applied the entry that created the call.
             None if !self.seen && !made && self.started.elapsed() < limits::UNSEEN_MAX => {
                 return false;
             }
@@ -469,7 +474,7 @@ impl CallState {
         }
         self.report_caller_activity(row);
         self.reuse_answer(row);
-        // One step may make the next one due: a leg that was just answered can hear a prompt.
+        // One effect may enable the next: a leg that was just answered can be played a prompt.
         for _ in 0..limits::ROUNDS {
             let effects = reconcile_plan(row, &self.observed);
             let done = effects.into_iter().filter(|effect| self.carry_out(row, effect, myself));
@@ -485,9 +490,8 @@ impl CallState {
         row.is_none() && all_gone
     }
 
-    /// True when this node owns the call. If another node owns it now, or this node got it back
-    /// under another epoch, the legs are dropped here without any message: the new owner signals
-    /// for them.
+    /// Whether this node owns the call. If another node owns it now, or this node regained it under another epoch, the
+    /// local legs are dropped without signalling, which is the new owner's job.
     fn is_ours(&mut self, row: &CallRow) -> bool {
         let here = row.owner == self.context.node;
         if here {
@@ -512,6 +516,7 @@ impl CallState {
             self.context.legs.relinquish(leg);
         }
         self.pass_on(before.unwrap_or(row.epoch));
+        // Invalidates the result of any proposal that is still in flight.
         self.tenure += 1;
         self.admission = Default::default();
         self.resuming_since = None;
@@ -523,9 +528,8 @@ impl CallState {
         here
     }
 
-    /// True for a call that ended at another node. The call's address moved there first, and this
-    /// node saw neither the move nor the end in time. Its legs are dropped here without any
-    /// message.
+    /// Whether the call ended on another node: its address moved there, and this node saw neither the move nor the end
+    /// in time. The local legs are dropped without signalling.
     fn was_taken_over(&self) -> bool {
         let state = self.context.state.read();
         self.anchor.is_some_and(|(address, epoch)| {
@@ -534,8 +538,7 @@ impl CallState {
         })
     }
 
-    /// Proposes once more the observations that stay true whichever node owns the call (ends of
-    /// legs, key presses). All others are out of date and dropped.
+    /// Re-proposes the observations that hold under any owner (leg ends and DTMF). All others are stale and dropped.
     fn pass_on(&mut self, epoch: u32) {
         let mut noted = self.outbox.drain_for_handover();
         if noted.is_empty() {
@@ -547,8 +550,11 @@ impl CallState {
                 let command = outbox::observations_command(call, epoch, &noted);
                 match commands.propose(&command, limits::PROPOSE).await {
                     Ok(_) => return,
+                    // The command was not accepted, so all of it can be proposed again.
                     Err(CommandError::NoQuorum) => {}
                     Err(_) => {
+                        // It may have been applied. Repeating a leg end is harmless, but a DTMF digit would count
+                        // twice.
                         noted.retain(TimedObservation::is_end);
                     }
                 }
@@ -557,11 +563,11 @@ impl CallState {
                 }
                 tokio::time::sleep(limits::RETRY).await;
             }
-            // Given up. The next owner will notice by itself, only later.
+            // Give up. The next owner will find out on its own, only later.
         });
     }
 
-    /// True when the caller has heard the whole greeting from an earlier owner of the call.
+    /// Whether a previous owner has already played the whole greeting.
     fn has_been_greeted(&self, row: &CallRow) -> bool {
         let answered_at = row.caller().and_then(|caller| caller.answered_at);
         let (Some(greeting), Some(at)) = (row.greeting.filter(|_| row.moved), answered_at) else {
@@ -571,7 +577,7 @@ impl CallState {
         self.context.legs.audio_duration(greeting) <= Duration::from_millis(heard_ms)
     }
 
-    /// Carries out one effect. False when it has to wait.
+    /// Performs one effect. Returns false if it has to wait.
     fn carry_out(&mut self, row: Option<&CallRow>, effect: &Effect, myself: &ActorRef<CallMessage>) -> bool {
         if self.is_deferred_by_secure_dtmf(effect) {
             return false;
@@ -588,6 +594,7 @@ impl CallState {
                     return true;
                 }
                 let is_doubtful = self.may_be_rejected(row, leg);
+                // The previous owner may be alive, as in a drain, and still confirm that it accepted the call.
                 let awaits_confirmation = is_doubtful && since.elapsed() < limits::ADMISSION_CONFIRM_WAIT;
                 if self.resuming || awaits_confirmation || !legs.resume(row, leg, patient) {
                     if !std::mem::replace(&mut self.resuming, true) {
@@ -596,7 +603,7 @@ impl CallState {
                     }
                     return false;
                 }
-                // The next leg to be taken up has its own time.
+                // Each leg gets its own resume timeout.
                 self.resuming_since = None;
                 if is_doubtful {
                     warn!(call = %self.call, "ending a call that its previous owner may have rejected");
@@ -617,8 +624,7 @@ impl CallState {
                 let stands = row.leg(leg).map(|leg| leg.seen) == Some(ObservedLegState::Answered);
                 if stands && seen.phase == LegPhase::Fresh {
                     seen.phase = LegPhase::Up;
-                    // The agent and the caller may be talking already: do not interrupt them with
-                    // an announcement.
+                    // Agent and caller may already be talking, so do not interrupt them with the whisper announcement.
                     self.introduced(leg);
                 }
             }
@@ -651,6 +657,7 @@ impl CallState {
                 legs.send_ack(leg);
             }
             Effect::End(leg, cause) => {
+                // Must precede `end`, which adds the leg to the observed state.
                 let unsent = self.is_unsent(row, leg);
                 self.end(leg, cause);
                 if unsent {
@@ -659,6 +666,7 @@ impl CallState {
             }
             Effect::Hear(leg, audio) => {
                 if matches!(audio, Audio::Amd(_)) {
+                    // The time spent on the greeting does not count towards the abandon deadline.
                     self.callee_ready_at = None;
                 }
                 self.observed.legs.entry(leg).or_default().audio = audio.clone();

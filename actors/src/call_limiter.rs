@@ -1,19 +1,18 @@
-//! The call limiter. Whatever outsiders can start passes here first, because the mailboxes of
-//! actors have no bound of their own.
+//! The call limiter. All externally triggered calls pass through it first, because actor mailboxes are unbounded.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use crate::limits;
 
-/// Counts live calls and refuses more than its limit. Cheap to clone.
+/// Limits the number of live calls. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct CallLimiter {
     alive: Arc<AtomicUsize>,
     limit: usize,
 }
 
-/// The permit for one call; given back when dropped.
+/// The permit for one call; released on drop.
 #[derive(Debug)]
 pub struct CallPermit {
     alive: Arc<AtomicUsize>,
@@ -29,7 +28,7 @@ impl CallLimiter {
         self.enter_below(self.limit)
     }
 
-    /// The same for an emergency call: a few more are kept for these.
+    /// A permit for an emergency call, which may also use a small reserve above the limit.
     pub fn try_acquire_emergency(&self) -> Option<CallPermit> {
         self.enter_below(self.limit + limits::CALLS_FOR_HELP)
     }

@@ -15,7 +15,7 @@ use crate::call_limiter::CallPermit;
 use crate::ports::{LegEvent, Legs};
 use crate::registry::Registry;
 
-/// Panics of each running call actor that has had any.
+/// Restart counts of the running call actors that have panicked.
 pub(crate) type Restarts = Arc<Mutex<BTreeMap<CallId, u32>>>;
 
 /// Cheap to clone.
@@ -28,7 +28,7 @@ pub struct CallRegistry {
 }
 
 impl CallRegistry {
-    /// A registry without calls.
+    /// Starts an empty registry.
     pub async fn start(node: NodeId, context: CallContext) -> Result<Self, ractor::SpawnErr> {
         let restarts = Restarts::default();
         let counted = Arc::clone(&restarts);
@@ -39,15 +39,15 @@ impl CallRegistry {
         Ok(Self { actors, restarts, context, node })
     }
 
-    /// Starts the actor of a call that this node owns, unless it runs.
+    /// Starts the actor of a call that this node owns, unless it is already running.
     pub async fn ensure_actor(&self, call: CallId, permit: Option<CallPermit>) {
         self.spawn(call, None, permit).await;
     }
 
-    /// The same for a call whose INVITE was admitted here, with the caller's leg.
+    /// Starts the actor of a call whose INVITE was admitted here, with the caller's leg.
     pub async fn admit(&self, call: CallId, caller: LegId, permit: CallPermit) {
         if !self.spawn(call, Some(caller), Some(permit)).await {
-            // The actor may be stopping just now; then it ends the caller's leg as well.
+            // The actor may be stopping; it then ends the caller's leg as well.
             self.actors.cast(&call, CallMessage::Admitted(caller));
         }
     }
@@ -57,7 +57,7 @@ impl CallRegistry {
         let actor = CallActor { restarts: Arc::clone(&self.restarts) };
         let is_new = !self.contains(call) && self.actors.spawn(call, actor, start).await;
         if is_new {
-            // The actor is registered, so events of its legs reach it. It may begin.
+            // The actor can start now that it is registered and can receive leg events.
             self.actors.cast(&call, CallMessage::Look);
         }
         is_new
@@ -68,7 +68,7 @@ impl CallRegistry {
         self.actors.cast(&call, CallMessage::Leg(leg, event))
     }
 
-    /// Passes a wake-up to the actors it concerns. A call without one gets it from admission or the sweep.
+    /// Passes a wake-up to the actors it concerns. A call without an actor gets one from admission or the sweep.
     pub fn wake(&self, wake: &Wake) {
         if let Wake::Call(call) = wake {
             self.actors.cast(call, CallMessage::Look);
@@ -104,7 +104,7 @@ impl CallRegistry {
         owned.filter(|call| !self.contains(*call)).collect()
     }
 
-    /// Ends every actor at once without sending anything, as if the process had died.
+    /// Kills every actor without sending anything, as if the process had crashed.
     pub fn kill_all(&self) {
         self.actors.kill_all();
     }

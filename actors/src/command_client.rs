@@ -12,13 +12,13 @@ use strowger_state::SharedState;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum CommandError {
-    /// No majority could be reached; the command was not taken.
+    /// No quorum was reachable; the command was not accepted.
     #[error("no quorum")]
     NoQuorum,
-    /// The deadline passed; the command may or may not have been taken.
+    /// The deadline passed; the command may or may not have been committed.
     #[error("timed out; the command may still be applied")]
     Unknown(RequestId),
-    /// The command was proposed again so late that its outcome is not stored any more.
+    /// The command was retried so late that its reply is no longer cached.
     #[error("the command's result is no longer available")]
     Forgotten,
     /// A newer version wrote the reply.
@@ -60,7 +60,7 @@ impl CommandClient {
         Self { proposer, gate: None }
     }
 
-    /// The same client, which refuses commands above the feature level of `state` without proposing them.
+    /// Makes the client reject commands above the feature level of `state` without proposing them.
     #[must_use]
     pub fn gated_by(mut self, state: SharedState) -> Self {
         let active = AtomicU32::new(0);
@@ -83,19 +83,18 @@ impl CommandClient {
         read(outcome.await).await
     }
 
-    /// Proposes `command`, and once more if that has no outcome in time: a leader that left
-    /// meanwhile may have committed it without telling, and an election may be over by then. It is
-    /// applied at most once. Each of the two proposals has half of the time, so both together take
-    /// `deadline` at most.
+    /// Proposes `command`, and retries once if there is no outcome in time: a departed leader may have committed it
+    /// without replying, and the election may be over by then. It is applied at most once. Each attempt gets half of
+    /// `deadline`.
     pub async fn propose_with_retry(&self, command: &Command, deadline: Duration) -> Result<Reply, CommandError> {
         let half = deadline / 2;
         match self.propose(command, half).await {
-            // It was not taken, so it can be proposed anew.
+            // It was not accepted, so it can be proposed as a new request.
             Err(CommandError::NoQuorum) => self.propose(command, half).await,
             Err(CommandError::Unknown(request)) => {
                 let again = self.retry(request, command, half).await;
                 again.map_err(|why| match why {
-                    // The first proposal may still have been taken.
+                    // The first proposal may still have been committed.
                     CommandError::NoQuorum => CommandError::Unknown(request),
                     why => why,
                 })
@@ -116,11 +115,11 @@ impl CommandClient {
         read(outcome.await).await
     }
 
-    /// Makes sure that the command proposed as `request` is not applied later: a command without
-    /// effect takes its id, and anything that arrives later under that id counts as a repetition.
-    /// Returns the reply to the command if it was applied after all, else [`Reply::Done`].
+    /// Ensures that the command proposed as `request` is not applied later: a no-op claims its ID, so anything that
+    /// arrives later under that ID is a duplicate. Returns the command's reply if it was applied after all, else
+    /// [`Reply::Done`].
     pub async fn withdraw(&self, request: RequestId, deadline: Duration) -> Result<Reply, CommandError> {
-        // A tick does only what is due anyway.
+        // A tick only does what is due anyway, so it serves as a no-op.
         let nothing = encode_command(&Command::Tick);
         let outcome = self.proposer.retry_proposal(request, nothing, deadline);
         read(outcome.await).await

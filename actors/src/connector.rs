@@ -11,7 +11,7 @@ use crate::entity::{Entity, EntityActor, Job, Scope};
 /// The actor of one e-mail, SMS or messenger account.
 pub type ConnectorActor = EntityActor<Connector>;
 
-/// Serves an account until the future is dropped. The protocols live in a higher crate.
+/// Serves an account until the future is dropped. The protocols are implemented in a higher-level crate.
 pub type Driver = Arc<dyn Fn(TenantKey<AccountId>) -> BoxFuture<'static, ()> + Send + Sync>;
 
 pub struct Connector {
@@ -28,6 +28,7 @@ impl Connector {
 impl Entity for Connector {
     fn reconcile(&mut self, scope: &Scope) -> Option<Instant> {
         if self.job.is_none() {
+            // The driver exists only once the service layer is up. The job waits for it, because `reconcile` must not.
             let key = self.key.clone();
             self.job = Some(scope.spawn(|context| async move {
                 let mut installed = context.connector_driver.subscribe();

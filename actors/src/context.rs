@@ -66,12 +66,13 @@ pub trait Effects: Send + Sync + 'static {
     fn service_level(&self, windows: &Windows, queue: &TenantKey<QueueName>) -> Option<u64>;
 }
 
-/// The state machine that actors follow.
+/// The state machine that drives the actors.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
-    /// The replicated one. Actors start once it knows this incarnation of the node; before, its rows may be stale.
+    /// The replicated state. Actors start once it contains this incarnation of the node; until then, its rows may be
+    /// stale.
     Replicated(IncarnationNumber),
-    /// The private one of a node without quorum. Only trunk registrations run.
+    /// The local state of a node without quorum. Only trunk registrations run.
     Emergency,
 }
 

@@ -18,13 +18,13 @@ use crate::placement::ActorId;
 
 /// The behaviour of one kind of actor.
 pub trait Entity: Send + 'static {
-    /// Takes in an observation. [`Self::reconcile`] follows.
+    /// Receives an observation. [`Self::reconcile`] follows.
     fn hint(&mut self, _hint: Hint) {}
 
-    /// Makes the running effects match the state. Returns the next deadline. Repeating it changes nothing.
+    /// Makes the running effects match the state, and returns the next deadline. Idempotent.
     fn reconcile(&mut self, scope: &Scope) -> Option<Instant>;
 
-    /// The actor no longer belongs on this node. False while it has to finish something first.
+    /// Called when the actor no longer belongs on this node. Returns false while it still has work to finish.
     fn retire(&mut self, _scope: &Scope) -> bool {
         true
     }
@@ -33,7 +33,7 @@ pub trait Entity: Send + 'static {
 pub enum Message {
     /// A row has changed, a deadline has passed, or a job has finished.
     Wake,
-    /// An observation of any node.
+    /// An observation from any node.
     Hint(Hint),
     /// A job has panicked.
     JobFailed,
@@ -43,7 +43,7 @@ pub enum Message {
 
 /// A running effect. Dropping it aborts the effect.
 pub(crate) struct Job {
-    /// Has no other owner once the effect has finished.
+    /// The task holds the only other reference, and drops it on completion.
     running: Arc<()>,
     _task: AbortOnDropHandle<()>,
 }
@@ -71,6 +71,7 @@ impl Scope {
             (start(Arc::clone(&self.context)), Arc::clone(&self.notify), Arc::clone(&running));
         let task = task::spawn(async move {
             let result = AssertUnwindSafe(effect).catch_unwind().await;
+            // Before the wake-up, so that the actor already sees the job as finished.
             drop(token);
             notify(result.map_or(Message::JobFailed, |()| Message::Wake));
         });

@@ -9,7 +9,7 @@ use crate::placement::ActorId;
 use crate::queue::window::Window;
 use crate::trunk::health::QualitySample;
 
-/// An observation of any node, for one actor.
+/// An observation from any node, for one actor.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Hint {
     /// The carrier has rejected an outbound call, with this status line.

@@ -1,5 +1,5 @@
 //! The actor host of a node: it starts the agent, queue, trunk and connector actors placed here, restarts them with
-//! backoff, and routes wake-ups and hints. An actor that is placed elsewhere stops by itself.
+//! backoff, and routes wake-ups and hints. An actor that is placed elsewhere stops itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -70,7 +70,7 @@ impl ActorHost {
         Ok(Arc::new(Self { context, entities, calls, history, last_hints: Mutex::default() }))
     }
 
-    /// Follows the placement. Never returns.
+    /// Keeps the running actors in sync with their placement. Never returns.
     pub async fn run(self: Arc<Self>) {
         let mut reader = self.context.wakes.entities();
         self.rebalance().await;
@@ -91,8 +91,11 @@ impl ActorHost {
 
     async fn rebalance(&self) {
         let mut ids = BTreeSet::from_iter(ActorId::entities(&self.context.state.read()));
+        // Every node caches all windows, so those of removed queues are dropped here and not by their actors.
         self.context.windows.lock().retain(|queue, _| ids.contains(&ActorId::Queue(queue.clone())));
+        // An actor that has moved must get the next hint, even if it is a repeat.
         self.last_hints.lock().clear();
+        // Running actors whose entity was removed need a wake-up too, in order to stop.
         ids.extend(self.entities.keys());
         for (count, id) in (1_usize..).zip(ids) {
             self.wake(id).await;
@@ -112,9 +115,11 @@ impl ActorHost {
             // Presence is not tracked while the agent is signed out.
             context.accept(Update::Desktop(key.clone(), true));
         }
+        // A stopping actor is still registered. Its exit sends another wake-up, which starts the successor.
         if entities.cast(&id, Message::Wake) || !context.hosts(&context.state.read(), &id) || entities.contains(&id) {
             return;
         }
+        // The exit handler sends a wake-up when the backoff ends.
         if self.history.lock().get(&id).is_some_and(|history| history.not_before > Some(Instant::now())) {
             return;
         }
@@ -127,6 +132,7 @@ impl ActorHost {
             }
             ActorId::Call(_) => return,
         };
+        // A new actor stays passive until its first message.
         entities.cast(&id, Message::Wake);
     }
 
@@ -174,7 +180,7 @@ impl ActorHost {
         }
     }
 
-    /// Ends every actor at once without sending anything, as if the process had died.
+    /// Kills every actor without sending anything, as if the process had crashed.
     pub fn kill_all(&self) {
         self.entities.kill_all();
         self.calls.kill_all();

@@ -1,27 +1,25 @@
-//! Every bound of this crate, with its reason and what happens at the limit.
+//! This crate's limits and timeouts, each with its reason and what happens when it is reached.
 
 use std::time::Duration;
 
-/// Live calls that a node owns at most; a further INVITE gets 503 with Retry-After. A call
-/// costs some tens of kilobytes, so this stays far below the machine's memory.
+/// Maximum live calls per node; further INVITEs get 503 with Retry-After. A call costs some tens of kilobytes, so this
+/// stays far below the machine's memory.
 pub const CALLS_MAX: usize = 20_000;
 
-/// Emergency calls that a node takes beyond [`CALLS_MAX`].
+/// Emergency calls that a node accepts beyond [`CALLS_MAX`].
 pub const CALLS_FOR_HELP: usize = 100;
 
-/// How long one proposal may take. Longer than any election, so that a proposal survives the
-/// death of the leader.
+/// Longer than any election, so that a proposal survives a leader failure.
 pub const PROPOSE: Duration = Duration::from_secs(3);
 
-/// How long a new INVITE may wait for the commit of its call: within a second the caller hears
-/// either ringing or 503.
+/// How long a new INVITE may wait for its commit, so that the caller gets either ringback or 503 within a second.
 pub const ARRIVAL: Duration = Duration::from_millis(900);
 
-/// No node rejects an INVITE with an uncertain commit sooner than this. It is below [`ARRIVAL`], because a proposal
-/// gives up when there is no time for another attempt.
+/// No node rejects an INVITE with an uncertain commit sooner than this. It is below [`ARRIVAL_TIMEOUT`], because a
+/// proposal gives up when there is no time for another attempt.
 pub const EARLIEST_REJECTION_MS: u64 = 800;
 
-/// How long the confirmation of an admission waits for an answer, which saves its commit.
+/// How long an admission confirmation is delayed, since an answer in that time saves its commit.
 pub const ADMISSION_CONFIRM_DELAY: Duration = Duration::from_millis(50);
 
 /// How long a new owner waits for that confirmation from a previous owner, which may be alive.
@@ -34,105 +32,101 @@ pub const REJECTION_ACK_TIMEOUT: Duration = Duration::from_secs(32);
 /// panicked, a new call exists on the other nodes, so its caller must not be rejected sooner than after a timeout.
 pub const QUARANTINE_DELAY: Duration = ARRIVAL;
 
-/// New calls of a node that may wait for their commit at once, before it is known how many are too many.
+/// The initial limit on a node's new calls that are waiting for their commit.
 pub const ARRIVALS_AT_FIRST: f64 = 256.0;
 
-/// Slow commits alone never let that limit fall below this. A busy machine that commits within [`ARRIVAL`] so takes in
-/// 70 calls a second.
+/// Slow commits alone never push the limit below this. A busy node that commits within [`ARRIVAL_TIMEOUT`] thus still
+/// admits 70 calls per second.
 pub const ARRIVALS_MIN: f64 = 64.0;
 
-/// At a flooded socket, no more than these wait.
+/// The limit while a socket is being flooded.
 pub const ARRIVALS_IN_FLOOD: f64 = 48.0;
 
-/// It falls to this at the least, if nobody gets through at all.
+/// The lowest limit, reached only if every commit times out.
 pub const ARRIVALS_LEAST: f64 = 4.0;
 
-/// It never rises above this.
+/// The highest limit.
 pub const ARRIVALS_MAX: f64 = 1_024.0;
 
-/// It rises by so much with each quick commit, and so doubles within few seconds of load.
+/// The increase per fast commit, which doubles the limit within a few seconds of load.
 pub const ARRIVALS_STEP: f64 = 0.25;
 
-/// The part of the limit that is kept beside it for those who were let in before, had to prove a password, and come
-/// back with it. Otherwise most work for them would be done in vain.
+/// Headroom above the limit, as a fraction, for challenged requests that return with credentials. Without it, most of
+/// the work already done for them would be wasted.
 pub const ARRIVALS_ASKED: f64 = 0.25;
 
-/// A commit that takes no longer is quick.
+/// Commits up to this latency raise the limit.
 pub const COMMIT_QUICK: Duration = Duration::from_millis(300);
 
-/// With each commit that takes so long behind many others, the limit sinks by [`ARRIVALS_STEP`]. After half of
-/// [`ARRIVAL`] a call is proposed once more, which makes a busy cluster busier.
+/// Each commit this slow behind many others lowers the limit by [`ARRIVALS_STEP`]. A call is re-proposed after half of
+/// [`ARRIVAL_TIMEOUT`], which adds load to a busy cluster.
 pub const COMMIT_SLOW: Duration = Duration::from_millis(450);
 
-/// A commit that takes so long behind many others is late: soon callers would be refused because they have waited
-/// for [`ARRIVAL`]. Then the limit falls at once.
+/// A commit this slow behind many others cuts the limit immediately, since callers would soon hit [`ARRIVAL_TIMEOUT`].
 pub const COMMIT_LATE: Duration = Duration::from_millis(750);
 
-/// It falls so far that each commit takes about this time.
+/// The commit latency that a cut aims for.
 pub const COMMIT_WANTED: Duration = Duration::from_millis(600);
 
-/// How often an actor looks at the row without a wake-up, since wake-ups may be lost.
+/// How often an actor reconciles without a wake-up, since wake-ups may be lost.
 pub const RECONCILE: Duration = Duration::from_secs(5);
 
-/// Pause before observations are proposed again when there was no quorum.
+/// Backoff before observations are proposed again when there was no quorum.
 pub const RETRY: Duration = Duration::from_millis(200);
 
-/// How often a former owner tries to report what it still saw of a call. A node that was cut
-/// off for a minute succeeds when it is back.
+/// Attempts by a former owner to report its last observations of a call. Enough for a node that was partitioned for a
+/// minute to succeed on rejoining.
 pub const PASS_ON_TRIES: usize = 20;
 
-/// How long after its commit a call may be missing in this node's own state.
+/// How long after its commit a call may be missing from this node's state.
 pub const UNSEEN_MAX: Duration = Duration::from_secs(10);
 
-/// How long the end of one leg of a bridge waits for the end of the other, so that one commit
-/// covers both. Two commits cost all nodes much more. Most phones answer BYE within this time, also
-/// over a network that is not near. It is short because the agent gets no new caller meanwhile.
+/// How long the end of one bridge leg waits for the end of the other, so that one commit covers both. Two commits cost
+/// all nodes much more. Most phones answer a BYE within this time, even over a WAN. It is short because the agent is
+/// offered no new call in the meantime.
 pub const LINGER: Duration = Duration::from_millis(30);
 
-/// Observations of one call that wait for a commit. A call makes a handful. Beyond this,
-/// something sends events without end: all but ends of legs are dropped.
+/// Maximum uncommitted observations per call; a normal call makes a handful. Beyond this, an event source is flooding,
+/// and everything but leg ends is dropped.
 pub const OUTBOX_MAX: usize = 256;
 
-/// Key presses of one call that wait for a commit. Nobody presses more than that on purpose.
+/// Maximum uncommitted DTMF inputs per call; more than any user enters deliberately.
 pub const KEYS_WAITING_MAX: usize = 16;
 
-/// This pause ends a number that is dialled during a talk or in a menu, and parts a feature code from keys
-/// that were pressed before.
+/// Ends a number dialled in a call or menu, and separates a feature code from earlier digits.
 pub const DIALLING_PAUSE: Duration = Duration::from_secs(3);
 
-/// The same for secret digits: people read them from a card, in groups.
+/// Longer for secure digits, since people read them from a card in groups.
 pub const SECRET_PAUSE: Duration = Duration::from_secs(6);
 
-/// This pause parts secret digits from keys that the other party of a talk may hear. Until then the two stay apart, also
-/// if the question was taken back: otherwise the rest of a number would be heard.
+/// The pause that separates secure digits from DTMF that may reach the other party. The parties stay unbridged until
+/// then, even if the capture was cancelled, or the rest of the number would leak.
 pub const SECRET_REST: Duration = Duration::from_secs(2);
 
-/// How long a key waits that may begin a code. Then it goes on to the other party: a machine that asks for keys
-/// waits for some seconds, and few people take so long between the keys of a code. A code that is dialled more
-/// slowly counts all the same.
+/// How long a digit that may start a feature code is held back before it is relayed. A far-end IVR waits several
+/// seconds for input, and few users pause this long within a code. A code dialled more slowly is still recognised.
 pub const CODE_AWAITED: Duration = Duration::from_secs(1);
 
-/// Keys of a number that is dialled during a talk; further ones are ignored.
+/// Maximum digits of a number dialled in a call; further ones are ignored.
 pub const DIALLED_MAX: usize = 32;
 
-/// How often the digits of one call are committed before their answer is complete. Then only whole answers
-/// are, so that a machine that presses keys does not fill the log; if the node dies, the caller has to type all
-/// of a number again. Enough for ten long numbers.
+/// Maximum commits of partial input per call, enough for ten long numbers. After that only complete answers are
+/// committed, so that an automated caller cannot fill the log; after a failover, the caller has to re-enter the whole
+/// number.
 pub const DIGITS_COMMITTED: u32 = 150;
 
-/// Steps an actor takes at once; a leg needs a handful at most.
+/// Maximum reconcile rounds per message; a leg needs a handful at most.
 pub const ROUNDS: usize = 8;
 
-/// How soon an actor tries again to resume a leg whose address or ports are still in use: at first,
+/// The initial delay before retrying to resume a leg whose address or ports are still in use.
 pub const RESUME_SOON: Duration = Duration::from_millis(1);
-/// and at the latest.
+/// The maximum delay between those retries.
 pub const RESUME_AGAIN: Duration = Duration::from_millis(10);
 
-/// How long a resumed leg waits for its old ports. After that it gets others.
+/// How long a resumed leg waits for its old ports before it takes new ones.
 pub const RESUME_MAX: Duration = Duration::from_millis(500);
 
-/// A leg that cannot be resumed for this long, because this node cannot bind its address, is
-/// over.
+/// A leg is ended if it cannot be resumed for this long because this node cannot bind its address.
 pub const RESUME_GIVEN_UP: Duration = Duration::from_secs(30);
 
 /// Panics that a call actor survives in place. After that its state counts as corrupt, and it is replaced.

@@ -1,9 +1,8 @@
-//! The duties of every node in the cluster: announcing that it is up, declaring dead nodes
-//! down, proposing ticks when something is due, and comparing the hash of its state with the
-//! others.
+//! Cluster jobs that run on every node: announcing itself, declaring dead nodes down, proposing ticks for due
+//! deadlines, and comparing state hashes.
 //!
-//! Only the leader declares nodes down and proposes ticks. Any node may announce itself again
-//! when the state says it is down.
+//! Only the leader declares nodes down and proposes ticks. Any node may announce itself again when the state lists it
+//! as down.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -22,51 +21,52 @@ use crate::wake::WakeHub;
 
 /// How often the liveness of other nodes is checked without an event.
 pub const LOOK: Duration = Duration::from_millis(50);
-/// How often a node checks whether hashes are to be compared.
+/// How often a node checks whether a hash comparison is due.
 const COMPARE_LOOK: Duration = Duration::from_millis(250);
-/// The hashes of the nodes are compared after this many entries,
+/// State hashes are compared after this many entries.
 const COMPARE_ENTRIES: u64 = 1_024;
-/// or after this time if anything was applied.
+/// State hashes are also compared after this time, if anything was applied.
 const COMPARE_AGE: Duration = Duration::from_secs(10);
-/// How long a proposal of these duties may take.
+/// The timeout for these jobs' proposals.
 pub const PROPOSE: Duration = Duration::from_secs(2);
-/// How long the proposal to declare a node down may take. It is short because a leader that is
-/// cut off may be wrong: its proposal must not reach the next leader when the two meet again.
+/// The timeout for a node-down proposal. It is short because a partitioned leader may be wrong, and its proposal must
+/// not reach the next leader when the partition heals.
 pub const DECLARE: Duration = Duration::from_millis(300);
-/// Least pause between two ticks, so that deadlines close together are handled by one.
+/// Minimum time between ticks, so that one tick handles deadlines that are close together.
 const TICK_PAUSE: Duration = Duration::from_millis(5);
-/// Longest pause before the leader looks for deadlines without having been woken.
+/// How often the leader checks for deadlines without a wake-up.
 const TICK_LOOK: Duration = Duration::from_secs(1);
-/// How often a node that does not lead checks whether it does, so that it has to propose ticks.
+/// How often a follower checks whether it has become leader and must propose ticks.
 const LEAD_LOOK: Duration = Duration::from_millis(100);
 
-/// This node's place in its cluster. The daemon implements it.
+/// This node's view of cluster membership. The daemon implements it.
 pub trait Membership: Send + Sync + 'static {
     fn incarnation(&self) -> IncarnationNumber;
 
     /// True while this node holds a lease, and so may act on its own.
     fn lease_valid(&self) -> bool;
 
-    /// This node was declared down at `declared`: the lease it held then is void.
+    /// Invalidates the lease that this node held when it was declared down at `declared`.
     fn surrender_lease(&self, declared: TimeMs);
 
-    /// True while this node leads, as far as it knows.
+    /// Whether this node believes that it is the leader.
     fn is_leader(&self) -> bool;
 
-    /// True while this node leads and has applied everything that earlier leaders committed.
+    /// Whether this node is the leader and has applied everything that earlier leaders committed.
     fn is_caught_up_leader(&self) -> bool;
 
-    /// The incarnation of `node` that has surely died, or whose lease has surely run out; 0 when it
-    /// is unknown which one it was, `None` while the node may still act.
+    /// The incarnation of `node` that has certainly crashed or whose lease has certainly expired: 0 if the incarnation
+    /// is unknown, `None` while the node may still act.
     fn expired_incarnation(&self, node: NodeId) -> Option<IncarnationNumber>;
 
-    /// Called with `begins` true before `node` is proposed to be down, and with false afterwards.
-    /// In between, `node` must not be granted a lease.
+    /// Called with true before proposing that `node` is down, and with false afterwards. In between, `node` must not be
+    /// granted a lease.
     fn set_declaring_down(&self, node: NodeId, begins: bool) {
         let _ = (node, begins);
     }
 
-    /// When regular work that is due after `pause` is done. It may be a little earlier, together with other work.
+    /// The deadline for periodic work that is due after `delay`. It may be slightly earlier, to coalesce with other
+    /// timers.
     fn coalesced_deadline(&self, pause: Duration) -> Instant {
         Instant::now() + pause
     }
@@ -74,7 +74,7 @@ pub trait Membership: Send + Sync + 'static {
     /// The wall clock of this node.
     fn now(&self) -> TimeMs;
 
-    /// The state of this node was found to differ at this log index: the node must stop for good.
+    /// This node's state has diverged at this log index, so the node must stop permanently.
     fn fence(&self, index: u64);
 }
 
@@ -84,7 +84,7 @@ pub struct ClusterJobs {
     /// Address of its API and cluster ports, as announced.
     pub address: IpAddr,
     pub version: &'static str,
-    /// It votes, but carries no calls or recordings.
+    /// A witness votes, but carries no calls or recordings.
     pub witness: bool,
     pub state: SharedState,
     pub commands: CommandClient,
@@ -92,7 +92,7 @@ pub struct ClusterJobs {
 }
 
 impl ClusterJobs {
-    /// Announces that this node is up, unless the state says so already.
+    /// Announces that this node is up, unless the state already lists it as up.
     pub async fn announce_up(&self) {
         let incarnation = self.cluster.incarnation();
         let (own, witness) = {
@@ -102,7 +102,7 @@ impl ClusterJobs {
         };
         match own {
             Some((true, _, known)) if known == witness => return,
-            // Under its old lease it would come up, and be declared down again.
+            // With its old lease it would come up, only to be declared down again.
             Some((false, declared, _)) => self.cluster.surrender_lease(declared),
             Some(_) | None => {}
         }
@@ -124,20 +124,18 @@ impl ClusterJobs {
         }
     }
 
-    /// True when the state says that this incarnation of this node is up.
+    /// Whether the state lists this incarnation of this node as up.
     fn is_up(&self) -> bool {
         let state = self.state.read();
         let own = state.nodes.get(&self.node).filter(|node| node.up);
         own.is_some_and(|node| node.incarnation == self.cluster.incarnation())
     }
 
-    /// As leader, declares down every node that has surely died. A new leader first applies
-    /// everything that earlier leaders have committed, since they may have declared this very node
-    /// down.
+    /// As leader, declares down every node that has certainly failed. A new leader first applies everything that
+    /// earlier leaders committed, since they may have declared this very node down.
     ///
-    /// A node without a lease declares nobody: it is cut off itself. Neither does one that is not
-    /// up yet: if all nodes have died, the calls of the last one declared down would find no node
-    /// to go to.
+    /// A node without a lease declares no node down, since it is partitioned itself. Neither does one that is not up
+    /// yet: after a failure of all nodes, the calls of the last one declared down would have no node to move to.
     pub async fn declare_dead_nodes(&self) {
         if !self.cluster.is_caught_up_leader() || !self.cluster.lease_valid() || !self.is_up() {
             return;
@@ -158,11 +156,12 @@ impl ClusterJobs {
 
     /// Declares a node down if this incarnation of it has ended.
     async fn declare_over(&self, node: NodeId, incarnation: IncarnationNumber) {
+        // Checked again, because the node may have been granted a lease before `set_declaring_down` blocked that.
         let Some(dead) = self.cluster.expired_incarnation(node) else {
             return;
         };
-        // The end of an older incarnation says nothing about this one. The end of a later one does:
-        // the later one may have started and died before it was announced.
+        // The expiry of an older incarnation does not cover this one. That of a later one does: it may have started and
+        // crashed before it was announced.
         if dead != 0 && dead < incarnation {
             return;
         }
@@ -173,7 +172,7 @@ impl ClusterJobs {
         }
     }
 
-    /// As leader, puts the highest feature level in force that every node can read.
+    /// As leader, activates the highest feature level that every node supports.
     pub async fn raise_feature_level(&self) {
         if !self.cluster.is_leader() {
             return;
@@ -182,6 +181,7 @@ impl ClusterJobs {
             let state = self.state.read();
             (state.supported_level(), state.meta.feature_level)
         };
+        // The supported level also covers nodes that are down, since they may come back.
         let level = level.map_or(0, |level| level.min(FEATURE_LEVEL));
         if level <= in_force {
             return;
@@ -193,7 +193,7 @@ impl ClusterJobs {
         }
     }
 
-    /// As leader, proposes a tick whenever the first deadline has passed, for ever.
+    /// As leader, proposes a tick whenever the earliest deadline has passed. Never returns.
     pub async fn run_ticks(self, wakes: WakeHub) {
         let (mut changed, mut moved) = (wakes.deadline(), wakes.cluster());
         loop {
@@ -204,13 +204,13 @@ impl ClusterJobs {
                     if leads { Instant::now() + wait.max(TICK_PAUSE) } else { self.cluster.coalesced_deadline(wait) };
                 let may_have_moved = tokio::select! {
                     biased;
-                    // Deadlines change with nearly every entry; only the leader has to look.
+                    // Deadlines change with nearly every entry; only the leader needs to wake for that.
                     _ = changed.changed(), if leads => false,
                     _ = moved.changed() => true,
                     () = tokio::time::sleep_until(until) => false,
                 };
-                // The new holder of an address may learn late of an entry that another node
-                // proposed, but not of a tick and of what comes before it.
+                // Tick after an address move: its new holder may learn late of an entry proposed by another node, but
+                // promptly of a tick and everything before it.
                 if !(may_have_moved && self.cluster.is_leader()) {
                     continue;
                 }
@@ -222,15 +222,16 @@ impl ClusterJobs {
         }
     }
 
-    /// How long until the next tick is due, [`TICK_LOOK`] at most.
+    /// The time until the next tick is due, at most [`TICK_POLL_INTERVAL`].
     fn until_tick(&self) -> Duration {
         let due = self.state.read().next_tick();
         let now = self.cluster.now();
         due.map_or(TICK_LOOK, |due| Duration::from_millis(due.since(now)).min(TICK_LOOK))
     }
 
-    /// True after a panic that no comparison covers. It may be this node's alone, so any node starts one. The current
-    /// comparison, of this age, gets time to finish: otherwise a stream of panics would prevent every verdict.
+    /// Whether there has been a panic that no comparison covers. It may have happened on this node alone, so any node
+    /// starts a comparison. The current one, of this `age`, gets time to finish; otherwise a stream of panics would
+    /// prevent any verdict.
     fn has_unverified_panic(&self, age: Duration) -> bool {
         let state = self.state.read();
         let row = &state.compare;
@@ -239,12 +240,11 @@ impl ClusterJobs {
             && (age >= PROPOSE || up.all(|node| row.told.contains_key(&node.id)))
     }
 
-    /// Compares the hash of the state between the nodes, for ever: as leader it starts comparisons,
-    /// and every node reports its own hash. If this node's state was found to differ, the node is
-    /// fenced off and this returns.
+    /// Runs the state hash comparison: the leader starts comparisons, and every node reports its hash. Returns only if
+    /// this node's state has diverged, after fencing the node.
     pub async fn run_hash_comparison(self) {
         let incarnation = self.cluster.incarnation();
-        // The last comparison seen and since when; the last one answered, and when.
+        // The index and time of the last comparison seen, and of the last one reported.
         let mut seen = (0, Instant::now());
         let mut told: Option<(u64, Instant)> = None;
         let mut every = tokio::time::interval_at(self.cluster.coalesced_deadline(Duration::ZERO), COMPARE_LOOK);
@@ -265,6 +265,7 @@ impl ClusterJobs {
                 seen = (row.index, Instant::now());
             }
             let now = Instant::now();
+            // A report shows in the row only once it is applied here, so it is not repeated on every poll.
             let recently = told.is_some_and(|(index, at)| index == row.index && now - at < PROPOSE);
             if up && row.index > 0 && !row.told.contains_key(&self.node) && !recently {
                 told = Some((row.index, now));
@@ -276,7 +277,7 @@ impl ClusterJobs {
             }
             let entries = applied.saturating_sub(row.index);
             let ripe = entries >= COMPARE_ENTRIES || now - seen.1 >= COMPARE_AGE;
-            // Nothing was applied since the last comparison: there is nothing to compare.
+            // There is nothing to compare unless an entry was applied since the last comparison.
             let is_due = self.cluster.is_leader() && ripe && applied > row.last;
             if (is_due || self.has_unverified_panic(now - seen.1))
                 && let Err(why) = self.commands.propose(&Command::Compare, PROPOSE).await

@@ -1,4 +1,4 @@
-//! The observations of a call that are not committed yet, in order.
+//! The ordered queue of a call's uncommitted observations.
 
 use std::time::Duration;
 
@@ -7,8 +7,8 @@ use strowger_model::ids::{CallId, LegId};
 use strowger_model::ivr::flow::bot::BotStatus;
 use tokio::time::Instant;
 
-/// From this age on, an observation is proposed with its age. Below it, the time of the commit
-/// counts as the time of the event.
+/// Observations at least this old are proposed with their age. For younger ones, the commit time counts as the event
+/// time.
 const AGE_MIN: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Debug)]
@@ -17,7 +17,7 @@ pub struct TimedObservation {
     observation: Observation,
 }
 
-/// Observations that are not committed yet. The first ones may be under way in a proposal.
+/// Uncommitted observations. The first `in_flight` are part of a pending proposal.
 #[derive(Default)]
 pub struct Outbox {
     noted: Vec<TimedObservation>,
@@ -27,6 +27,7 @@ pub struct Outbox {
 impl Outbox {
     pub fn push(&mut self, mut observation: Observation) {
         // Without quorum, a bot's data would fill the outbox and crowd out its result.
+        // Observations in flight cannot be merged into: their proposal is already built.
         let waiting = self.noted.iter_mut().skip(self.in_flight).next_back();
         if let Observation::Bot {
             leg,
@@ -49,22 +50,22 @@ impl Outbox {
         self.noted.push(TimedObservation::now(observation));
     }
 
-    /// True while a proposal is under way.
+    /// Whether a proposal is in flight.
     pub fn is_in_flight(&self) -> bool {
         self.in_flight > 0
     }
 
-    /// True when nothing waits and nothing is under way.
+    /// Whether nothing is queued or in flight.
     pub fn is_empty(&self) -> bool {
         self.noted.is_empty()
     }
 
-    /// How many observations wait.
+    /// The number of observations, including those in flight.
     pub fn len(&self) -> usize {
         self.noted.len()
     }
 
-    /// Drops all after the first `len`, except ends of legs.
+    /// Drops all observations after the first `len`, except leg ends.
     pub fn truncate(&mut self, len: usize) {
         let mut place = 0;
         self.noted.retain(|one| {
@@ -73,7 +74,7 @@ impl Outbox {
         });
     }
 
-    /// How many key presses wait.
+    /// The number of uncommitted DTMF inputs.
     pub fn pending_digits(&self) -> usize {
         let is_key = |one: &&TimedObservation| {
             let seen = &one.observation;
@@ -89,19 +90,19 @@ impl Outbox {
         self.noted.iter().filter(is_key).count()
     }
 
-    /// True while a transfer is not committed for which the far end of this leg has asked.
+    /// Whether a REFER from this leg is uncommitted.
     pub fn has_pending_transfer(&self, by: LegId) -> bool {
         let mut noted = self.noted.iter().map(|one| &one.observation);
         noted.any(|one| matches!(one, Observation::Referred { leg, .. } if *leg == by))
     }
 
-    /// True while it is not committed that something has come from this leg.
+    /// Whether this leg's first activity is uncommitted.
     pub fn has_pending_activity(&self, from: LegId) -> bool {
         let mut noted = self.noted.iter().map(|one| &one.observation);
         noted.any(|one| matches!(one, Observation::LegHeard { leg } if *leg == from))
     }
 
-    /// The transfers for which phones ask in the proposal under way: the leg, and its request.
+    /// The REFERs in the in-flight proposal, as leg and request number.
     pub fn transfers(&self) -> impl Iterator<Item = (LegId, u32)> {
         let sent = self.noted.iter().take(self.in_flight);
         sent.filter_map(|one| match one.observation {
@@ -110,14 +111,14 @@ impl Outbox {
         })
     }
 
-    /// Makes a proposal of all observations. It is under way from now on.
+    /// Builds a proposal of all observations, and marks them as in flight.
     pub fn propose(&mut self, call: CallId, epoch: u32) -> Command {
         self.in_flight = self.noted.len();
         observations_command(call, epoch, &self.noted)
     }
 
-    /// The proposal has come back. If it was merged, its observations are removed. Returns the legs
-    /// whose end is committed now.
+    /// Completes the in-flight proposal, removing its observations if it was merged. Returns the legs whose end is now
+    /// committed.
     pub fn finish_proposal(&mut self, merged: bool) -> Vec<LegId> {
         let sent = std::mem::take(&mut self.in_flight);
         let sent = if merged { sent } else { 0 };
@@ -125,12 +126,12 @@ impl Outbox {
         merged.filter_map(|one| one.ended()).collect()
     }
 
-    /// Empties the outbox and forgets the proposal under way. Returns the observations that stay
-    /// true whichever node owns the call, and may be proposed again.
+    /// Empties the outbox and abandons the in-flight proposal. Returns the observations that hold under any owner and
+    /// may be proposed again.
     pub fn drain_for_handover(&mut self) -> Vec<TimedObservation> {
         let under_way = std::mem::take(&mut self.in_flight);
         let left = self.noted.drain(..).enumerate();
-        // Merging an end twice does no harm. A key press under way would count twice.
+        // Merging a leg end twice is harmless, but an in-flight DTMF digit would count twice.
         let once_more = |at: usize, one: &TimedObservation| one.is_end() || at >= under_way;
         left.filter(|(at, one)| one.observation.outlives_owner() && once_more(*at, one)).map(|(_, one)| one).collect()
     }

@@ -25,13 +25,14 @@ use crate::placement::{phone_address, rendezvous, stable_hash};
 
 /// The interval for an agent's phone unless the site sets one: a failure is noticed within 8 s.
 const AGENT_INTERVAL_S: u32 = 4;
-/// The interval for a contact that ignored an INVITE. A rebooted phone registers by itself; this covers network outages.
+/// The interval for a contact that ignored an INVITE. A rebooted phone re-registers anyway; this covers network
+/// outages.
 const CONTACT_INTERVAL_S: u32 = 15;
 /// An unreachable target is probed at least this often.
 const RETRY: Duration = Duration::from_secs(5);
 const FAILURES_MAX: u32 = 2;
 
-/// Any response proves reachability, unless it denies it.
+/// Any response proves reachability, except 408, 503 and 504.
 pub fn is_reachable(status: u16) -> bool {
     !matches!(status, 408 | 503 | 504)
 }
@@ -132,7 +133,7 @@ impl Target {
 pub(crate) struct Probes(BTreeMap<Target, (watch::Sender<TimeMs>, Job)>);
 
 impl Probes {
-    /// Starts and stops probes, so that those of `targets` run which this node can send.
+    /// Starts and stops probes, so that exactly those `targets` that this node can reach are probed.
     pub fn reconcile(&mut self, scope: &Scope, state: &State, targets: impl IntoIterator<Item = Target>) {
         let mut before = std::mem::take(&mut self.0);
         for target in targets {
@@ -140,10 +141,14 @@ impl Probes {
                 continue;
             };
             let probe = before.remove(&target).unwrap_or_else(|| {
+                // Only a new target gets a job, so that reconciling resets neither a probe's timer nor its failure
+                // count.
                 let (sender, registered) = watch::channel(plan.registered_at);
                 // The first probes are spread over the interval.
                 let phase = u32::try_from(stable_hash(&format!("{target:?}"), 0) % 1_000).unwrap_or(0);
                 let first = match target.is_failing(state) {
+                    // Starting at the threshold makes a new registration cut the retry interval short, and probes for
+                    // recovery immediately.
                     true => (Duration::ZERO, FAILURES_MAX),
                     false => (plan.interval * phase / 1_000, 0),
                 };
@@ -168,6 +173,7 @@ async fn run(
         let probe = async {
             tokio::time::sleep_until(due).await;
             let _permit = context.probes.acquire().await;
+            // Planned only now, since the contacts or the lease may have changed during the wait.
             let sent = plan()?;
             let status = context.effects.send_options(sent.contacts, sent.trunk).await;
             // A timeout proves nothing without the lease, or if the phone has registered meanwhile.
@@ -191,6 +197,7 @@ async fn run(
         registered_at = at;
         let failed = (!is_reachable(status)).then_some(status);
         failures = failed.map_or(0, |_| failures.saturating_add(1));
+        // `delay` stays zero, so a first failure is confirmed on the next tick instead of after a full interval.
         if (1..FAILURES_MAX).contains(&failures) {
             continue;
         }
@@ -208,10 +215,11 @@ async fn run(
 /// Probes extensions that have `qualify_s`, and contacts that ignored an INVITE. Never returns.
 ///
 /// # Panics
-/// If a probe does, so that its supervisor restarts this task.
+/// If a probe panics, so that the supervisor restarts this task.
 pub async fn monitor_extensions(context: Arc<ActorContext>) {
     let (mut reader, failed) = (context.wakes.phones(), Arc::new(Notify::new()));
     let on_exit = Arc::clone(&failed);
+    // A probe never returns, so any exit is a panic.
     let scope = Scope { context, notify: Arc::new(move |_| on_exit.notify_one()) };
     let mut running = BTreeMap::<TenantKey<Extension>, Probes>::new();
     let mut wakes = BTreeSet::from([Wake::All]);

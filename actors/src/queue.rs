@@ -27,14 +27,14 @@ pub type QueueActor = EntityActor<Queue>;
 pub struct Queue {
     key: TenantKey<QueueName>,
     not_before: Instant,
-    /// The most waiting callers since the last evaluation.
+    /// The peak number of waiting callers since the last evaluation.
     peak: u64,
     threshold: Option<TimeMs>,
     overflowed: Option<u64>,
     dead_end_alarm: AlarmSlot,
     loading: Option<Job>,
     pacer: Option<(Vec<TenantKey<CampaignName>>, Job)>,
-    /// The nodes that have got the current window.
+    /// The nodes that have received the current window.
     informed: Vec<(NodeId, IncarnationNumber)>,
 }
 
@@ -65,6 +65,7 @@ impl Queue {
 
     fn check_overflow(&mut self, scope: &Scope, state: &State) {
         let overflowed = Counters::for_queue(state, &self.key).tally().overflowed;
+        // The first reading is only a baseline, so that a restarted actor raises no alarm for old overflows.
         let has_lost_caller = self.overflowed.replace(overflowed).is_some_and(|before| before < overflowed);
         if has_lost_caller || self.dead_end_alarm.is_raised() {
             self.dead_end_alarm.set(scope, self.key.1.as_str(), dead_end(state, &self.key).map(Alarm::QueueDeadEnd));
@@ -88,6 +89,7 @@ impl Queue {
         }
         let has_peak = window.raise_peak(std::mem::take(&mut self.peak));
         let (next, peers) = (window.next_sample(), context.peers());
+        // Updates are not stored, so a node that has joined or restarted needs the window again.
         if is_due || has_peak || peers != self.informed {
             self.informed = peers;
             context.publish(Update::Window(self.key.clone(), window));
@@ -118,6 +120,7 @@ impl Entity for Queue {
         }
         self.not_before = Instant::now() + Duration::from_millis(INTERVAL_MS);
         let now = context.effects.now();
+        // Before the next threshold is computed, which skips those that have passed.
         if self.threshold.is_some_and(|at| at <= now) {
             context.publish(Update::ThresholdExceeded);
         }

@@ -69,13 +69,16 @@ impl<K: Clone + Ord + Send + Sync + 'static> Registry<K> {
         Ok(Self { index, supervisor: supervisor.get_cell() })
     }
 
-    /// Starts an actor, which must stay passive until its first message. False if the key is taken meanwhile.
+    /// Starts an actor, which must stay passive until its first message. Returns false if the key was taken in the
+    /// meantime.
     pub async fn spawn<A: Actor>(&self, key: K, actor: A, arguments: A::Arguments) -> bool {
         let spawned = Actor::spawn_linked(None, actor, arguments, self.supervisor.clone()).await;
         let Ok((actor, _running)) = spawned.inspect_err(|why| error!(%why, "cannot start an actor")) else {
             return false;
         };
         let mut index = self.index.write();
+        // The lock cannot be held across the spawn, so a concurrent call may have won. The loser has had no message,
+        // and is safe to kill.
         if index.actors.contains_key(&key) {
             actor.kill();
             return false;

@@ -38,7 +38,8 @@ impl Registration {
         })
     }
 
-    /// True if the account has left the site, so that the binding must be removed. Otherwise some node refreshes it.
+    /// Whether the account was removed from the site, so that the binding must be removed. Otherwise some node
+    /// refreshes it.
     pub fn is_obsolete(&self, state: &State) -> bool {
         account(state, &self.trunk)
             .is_none_or(|now| now.registrar != self.account.registrar || now.user != self.account.user)
@@ -76,7 +77,8 @@ impl Trunk {
         }
     }
 
-    /// The alarm of an open breaker, and when it expires for want of probes. A trunk that is down has its own.
+    /// The alarm for an open breaker, and when it expires if there are no probes. A trunk that is down has its own
+    /// alarm.
     fn outage_alarm(&self, state: &State, now: TimeMs) -> Option<(Alarm, Instant)> {
         let open = state.trunk_outage(&self.key)?;
         let left = health::REJECTION_TTL.checked_sub(Duration::from_millis(now.since(open.probe_at)))?;
@@ -138,6 +140,7 @@ impl Entity for Trunk {
     fn retire(&mut self, scope: &Scope) -> bool {
         self.probes = Probes::default();
         self.register(scope, &scope.context.state.read(), None);
+        // The actor stays until an obsolete binding is removed, since stopping would abort that job.
         self.registering.is_none()
     }
 }

@@ -1,5 +1,5 @@
-//! Collects wake-ups from the thread that applies the log. They take bounded room however slow
-//! the readers are: a wake-up that is waiting already is not stored twice.
+//! Collects wake-ups from the thread that applies the log. Memory is bounded however slow the readers are, because
+//! duplicate pending wake-ups are coalesced.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -8,10 +8,10 @@ use parking_lot::Mutex;
 use strowger_state::{Wake, WakeSink};
 use tokio::sync::{Notify, watch};
 
-/// Distinct wake-ups that are stored. Beyond that, one `Wake::All` stands for all of them.
+/// Maximum distinct pending wake-ups. Beyond that, they collapse into one `Wake::All`.
 const WAITING_MAX: usize = 65_536;
 
-/// Where `apply` leaves wake-ups and other parts pick them up. Cheap to clone.
+/// Distributes wake-ups from `apply` to their consumers. Cheap to clone.
 #[derive(Clone, Default)]
 pub struct WakeHub {
     calls: Arc<Waiting>,
@@ -60,12 +60,12 @@ impl WakeHub {
         self.watched.reader()
     }
 
-    /// Wake-ups about recordings, for the part that sees to their copies.
+    /// Wake-ups about recordings, for audio replication.
     pub fn replicas(&self) -> WakeReader {
         self.copies.reader()
     }
 
-    /// Wake-ups about recordings, for the part that deletes their sound.
+    /// Wake-ups about recordings, for audio deletion.
     pub fn deletions(&self) -> WakeReader {
         self.deletions.reader()
     }
@@ -74,7 +74,7 @@ impl WakeHub {
         self.attachments.reader()
     }
 
-    /// Wake-ups about calls whose customers a company keeps in its own system.
+    /// Wake-ups about calls that need a lookup in an external CRM.
     pub fn screen_pops(&self) -> WakeReader {
         self.cards.reader()
     }
@@ -84,22 +84,22 @@ impl WakeHub {
         self.conversations.reader()
     }
 
-    /// Changes when nodes or service addresses may have.
+    /// Notified when nodes or service addresses may have changed.
     pub fn cluster(&self) -> watch::Receiver<u64> {
         self.cluster.subscribe()
     }
 
-    /// Changes when a site was applied.
+    /// Notified when a site was applied.
     pub fn site(&self) -> watch::Receiver<u64> {
         self.site.subscribe()
     }
 
-    /// Changes when events were written.
+    /// Notified when events were written.
     pub fn events(&self) -> watch::Receiver<u64> {
         self.events.subscribe()
     }
 
-    /// Changes when the first deadline may have.
+    /// Notified when the earliest deadline may have changed.
     pub fn deadline(&self) -> watch::Receiver<u64> {
         self.deadline.subscribe()
     }
@@ -109,7 +109,7 @@ impl WakeHub {
         self.entities.reader()
     }
 
-    /// Wake-ups about probed extensions, likewise.
+    /// Wake-ups about probed extensions; `All` when their placement may have changed.
     pub(crate) fn phones(&self) -> WakeReader {
         self.phones.reader()
     }
@@ -158,7 +158,7 @@ impl WakeHub {
                 Wake::Phone(_) => self.phones.add(wake),
             }
         }
-        // Only now, so that a reader gets the calls of a failover in one batch.
+        // Notify last, so that a reader gets the calls of a failover in one batch.
         for queue in queues {
             if !queue.wakes.lock().is_empty() {
                 queue.notify.notify_one();
@@ -180,7 +180,7 @@ impl WakeReader {
         }
     }
 
-    /// Takes the wake-ups that are there, without waiting for any.
+    /// Takes the pending wake-ups without waiting.
     pub fn take(&self) -> BTreeSet<Wake> {
         std::mem::take(&mut *self.waiting.wakes.lock())
     }

@@ -1,5 +1,4 @@
-//! Passes wake-ups on to the call actors they concern, and starts actors for calls of this node
-//! that have none.
+//! Dispatches wake-ups to call actors, and starts actors for this node's calls that have none.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,7 +11,7 @@ use crate::call_limiter::CallLimiter;
 use crate::call_registry::CallRegistry;
 use crate::wake::WakeHub;
 
-/// How often calls without an actor are looked for.
+/// How often to scan for calls without an actor.
 const SWEEP: Duration = Duration::from_secs(2);
 
 #[derive(Clone)]
@@ -25,7 +24,7 @@ pub struct WakeDispatcher {
 }
 
 impl WakeDispatcher {
-    /// Passes wake-ups on to call actors, for ever.
+    /// Dispatches wake-ups to call actors. Never returns.
     pub async fn dispatch(self, wakes: WakeHub) {
         let mut reader = wakes.calls();
         loop {
@@ -36,6 +35,7 @@ impl WakeDispatcher {
                     && !self.call_registry.contains(call)
                     && self.is_to_open(call)
                 {
+                    // The call is already committed, so it gets an actor even if no permit is free.
                     self.call_registry.ensure_actor(call, self.limiter.try_acquire()).await;
                 }
                 self.call_registry.wake(&wake);
@@ -43,7 +43,7 @@ impl WakeDispatcher {
         }
     }
 
-    /// Lets the talks that were taken over go on before any of them gets an actor.
+    /// Reconnects the audio of failed-over calls before any of them gets an actor.
     async fn connect_talks(&self, wakes: &BTreeSet<Wake>) {
         let calls = wakes.iter().filter_map(|wake| match wake {
             Wake::Call(call) if !self.call_registry.contains(*call) => Some(*call),
@@ -54,15 +54,14 @@ impl WakeDispatcher {
             return;
         }
         if let Some(connecting) = self.call_registry.legs().reconnect_calls(&calls) {
-            // Calls that have their actor do not wait for this.
+            // Calls that already have an actor must not wait for this.
             wakes.iter().for_each(|wake| self.call_registry.wake(wake));
             connecting.await;
         }
     }
 
-    /// True for a call of this node that needs an actor although no INVITE is being admitted here:
-    /// a call that the exchange itself makes (callback), or one taken over from another node or an
-    /// earlier incarnation of this one.
+    /// Whether a call of this node needs an actor although no INVITE is being admitted here: the PBX originated it
+    /// (such as a callback), or it failed over from another node or an earlier incarnation of this one.
     fn is_to_open(&self, call: CallId) -> bool {
         if !self.is_up() {
             return false;
@@ -72,22 +71,20 @@ impl WakeDispatcher {
         row.is_some_and(|row| row.owner == self.node && (row.is_switch_originated() || row.moved))
     }
 
-    /// True when the replicated state knows this incarnation of the node to be up. Before that, the
-    /// rows may be old, and the calls they list for this node may belong to an earlier incarnation.
+    /// Whether the replicated state lists this incarnation of the node as up. Until then, the rows may be stale, and
+    /// the calls they list for this node may belong to an earlier incarnation.
     fn is_up(&self) -> bool {
         let state = self.state.read();
         let own = state.nodes.get(&self.node).filter(|node| node.up);
         own.is_some_and(|node| node.incarnation == self.incarnation)
     }
 
-    /// Looks for calls that this node owns and that have no actor, because the actor failed or
-    /// because admission was cut off after the commit. A call gets an actor when it is found twice
-    /// in a row, so that an admission under way is left alone.
+    /// Starts actors for this node's calls that have none, because the actor failed or admission was interrupted after
+    /// the commit. A call must be found in two consecutive sweeps, so that an admission in progress is left alone.
     pub async fn sweep(self) {
         let mut suspects = BTreeSet::new();
         let mut every = tokio::time::interval(SWEEP);
-        // After a delay, do not look twice in quick succession: the second look must come `SWEEP`
-        // later.
+        // Do not catch up after a delay: consecutive sweeps must be a full `SWEEP_INTERVAL` apart.
         every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             every.tick().await;

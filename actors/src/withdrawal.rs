@@ -1,4 +1,4 @@
-//! Ends a call whose caller was refused before the outcome of the call's commit was known.
+//! Ends a call whose caller was rejected while the outcome of its commit was unknown.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,25 +15,24 @@ use crate::command_client::{CommandClient, CommandError};
 use crate::limits;
 use crate::outbox;
 
-/// A refused caller whose call may still be committed.
+/// A rejected caller whose call may still be committed.
 pub struct Withdrawal {
     pub commands: CommandClient,
     pub state: SharedState,
     /// The request id under which the call was proposed.
     pub request: RequestId,
-    /// Set once the caller has acknowledged the refusal. Until then the caller may still wait for
-    /// an answer, and a new owner of the call may give one.
+    /// Set once the caller has ACKed the rejection. Until then the caller may still be waiting for an answer, and a new
+    /// owner of the call may send one.
     pub refusal_known: Arc<AtomicBool>,
-    /// The call's permit, kept until the call can no longer come to life.
+    /// The call's permit, held until the call can no longer be created.
     pub permit: CallPermit,
 }
 
 impl Withdrawal {
-    /// Makes sure that no phone rings for the refused caller: the call is never made, or it is
-    /// ended as soon as it is known, whichever node owns it. Exception: if another node has taken
-    /// the call over, and the caller may not have received the refusal, the call is left to that
-    /// node. Returns the call that was ended: if this node owns it, it needs an actor to end what
-    /// was begun for it.
+    /// Ensures that no phone rings for the rejected caller: the call is either never created, or ended as soon as it
+    /// appears, whichever node owns it. Exception: if the call has failed over and the caller may not have received the
+    /// rejection, it is left to the new owner. Returns the call that was ended; if this node owns it, it needs an actor
+    /// to clean up its legs.
     pub async fn run(self) -> Option<CallId> {
         let (call, leg) = loop {
             match self.commands.withdraw(self.request, limits::ARRIVAL).await {
@@ -41,9 +40,8 @@ impl Withdrawal {
                 Err(CommandError::NoQuorum | CommandError::Unknown(_)) => {
                     tokio::time::sleep(limits::RETRY).await;
                 }
-                // Either the call was never made, or its outcome is not stored any more. In that
-                // case, if it was made, it is here without an actor, and the actor that it gets
-                // later ends it because the caller's leg is missing.
+                // Either the call was never created, or its reply has expired. If it was created, it is here without an
+                // actor, and the actor that it gets later ends it because the caller's leg is missing.
                 Ok(_) | Err(_) => return None,
             }
         };
@@ -68,17 +66,17 @@ impl Withdrawal {
             match row {
                 Some((_, true)) if lacks_ack && is_overdue => return None,
                 Some((_, true)) if lacks_ack => {}
-                // Report the end as the present owner would: this node knows what the caller was
-                // told.
+                // Report the end on behalf of the current owner, since this node knows which response the caller got.
                 Some((epoch, _)) => {
                     let command = outbox::observations_command(call, epoch, &ended);
                     let said = self.commands.propose(&command, limits::PROPOSE).await;
+                    // `Stale` means that the call has moved again, so the end is repeated under the new epoch.
                     if said.is_ok_and(|reply| reply != Reply::Refused(Rejection::Stale)) {
                         return Some(call);
                     }
                 }
                 None if made => return None,
-                // This node has not applied the entry yet that made the call.
+                // This node has not yet applied the entry that created the call.
                 None => {}
             }
             tokio::time::sleep(limits::RETRY).await;

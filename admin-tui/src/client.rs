@@ -1,9 +1,8 @@
-//! Requests to the cluster: first to the attached node, then to the others in order if it does
-//! not accept the connection. The nodes that the user has named come before those that
-//! [`crate::nodes`] has learned.
+//! API client with failover. Requests go to the attached node first, then to the others in order; configured nodes come
+//! before those discovered by [`crate::nodes`].
 //!
-//! A reading request moves on to the next node whenever an answer is missing. A writing request
-//! moves on if it was certainly not carried out (no connection, or 503), or if its idempotency key makes a retry safe.
+//! A read fails over whenever there is no response. A write fails over only if it definitely was not executed (no
+//! connection, or 503), or if its idempotency key makes a retry safe.
 
 mod retry;
 
@@ -30,27 +29,26 @@ use crate::tls::TlsLayer;
 pub struct Client {
     access: Arc<Access>,
     agent: ureq::Agent,
-    /// The nodes that the user has named, then those that were learned. None is ever taken out, so that each keeps
-    /// its index.
+    /// Configured nodes, then discovered ones. Append-only, so that indexes are stable.
     nodes: Arc<RwLock<Vec<Endpoint>>>,
     attached: Arc<AtomicUsize>,
-    /// How long it waits for what it reads, if that is not as long as usual.
+    /// Overrides the timeout for reads.
     patience: Option<Duration>,
-    /// The percent-encoded audit reason of its writes.
+    /// Percent-encoded audit reason sent with writes.
     reason: Option<String>,
 }
 
-/// An attempt that got no answer.
+/// An attempt that got no response.
 struct Missed {
     why: String,
     sent: bool,
 }
 
 impl Client {
-    /// A client that gives up on an answer after `timeout`.
+    /// Creates a client with the given response timeout.
     ///
     /// # Errors
-    /// A CA certificate that is no certificate.
+    /// A CA certificate is invalid.
     pub fn new(access: Access, timeout: Duration) -> Result<Self, Failure> {
         Ok(Self {
             agent: agent(&access, timeout)?,
@@ -62,7 +60,7 @@ impl Client {
         })
     }
 
-    /// Another client of the same nodes, which gives up on an answer after `timeout`. It is attached by itself.
+    /// Creates a client for the same nodes, with its own timeout and its own attached node.
     pub fn fork(&self, timeout: Duration) -> Result<Self, Failure> {
         Ok(Self {
             agent: agent(&self.access, timeout)?,
@@ -79,7 +77,7 @@ impl Client {
         Self { patience, ..self }
     }
 
-    /// The same client, whose writes carry a reason for the audit log.
+    /// Sets the audit reason sent with writes.
     pub fn with_reason(self, reason: Option<&str>) -> Self {
         let reason = reason.map(ops::percent_encode);
         Self { reason, ..self }
@@ -90,30 +88,30 @@ impl Client {
         &self.access
     }
 
-    /// Index of the node that is asked first.
+    /// Index of the node that is tried first.
     pub fn attached(&self) -> usize {
         self.attached.load(Ordering::Relaxed)
     }
 
-    /// From now on, node `index` is asked first.
+    /// Makes node `index` the first to be tried.
     pub fn attach(&self, index: usize) {
         self.attached.store(index, Ordering::Relaxed);
     }
 
-    /// All nodes that are known, by their indexes.
+    /// All known nodes, in index order.
     pub fn nodes(&self) -> Vec<Endpoint> {
         let nodes = self.nodes.read();
         nodes.unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// The node with this index; indexes beyond the last start again at the first.
+    /// The node at this index, wrapping around.
     pub fn endpoint(&self, index: usize) -> Endpoint {
         let mut nodes = self.nodes();
         let index = index % nodes.len();
         nodes.swap_remove(index)
     }
 
-    /// Adds nodes that the user has not named. Those that could not prove who they are are left out.
+    /// Adds discovered nodes. TLS nodes are skipped if there is no CA to verify them.
     pub fn add_nodes(&self, learned: impl IntoIterator<Item = Endpoint>) {
         let nodes = self.nodes.write();
         let mut nodes = nodes.unwrap_or_else(PoisonError::into_inner);
@@ -126,14 +124,12 @@ impl Client {
         }
     }
 
-    /// The node to try when those with these indexes have failed: a named one before one that was learned. `None` if
-    /// all have failed.
+    /// The first node not in `failed`, preferring configured to discovered ones. `None` if all have failed.
     pub fn next_untried(&self, failed: &[usize]) -> Option<usize> {
         (0..self.nodes().len()).find(|index| !failed.contains(index))
     }
 
-    /// The nodes with their indexes in the order in which they are tried: the attached one, those that the user has
-    /// named, and those that were learned.
+    /// The nodes with their indexes: the attached one, then configured ones, then discovered ones.
     fn in_turn(&self) -> Vec<(usize, Endpoint)> {
         let attached = self.attached();
         let mut nodes: Vec<_> = self.nodes().into_iter().enumerate().collect();
@@ -141,7 +137,7 @@ impl Client {
         nodes
     }
 
-    /// True if `path` is answered at `endpoint`, by a node that accepts the token.
+    /// Whether `endpoint` serves `path` and accepts the token.
     pub fn is_served(&self, endpoint: &Endpoint, path: &str) -> bool {
         let answer = self.attempt(endpoint, "GET", path, None, None);
         matches!(answer, Ok((200, _)))
@@ -194,10 +190,11 @@ impl Client {
         })
     }
 
-    /// Copies the answer at `path` into `file`, from the first node that gives one. Returns the ms of damaged audio in it.
+    /// Streams the response for `path` into `file`, from the first node that responds. Returns the duration of damaged
+    /// audio in ms.
     ///
     /// # Errors
-    /// Any [`Failure`] of a request; [`Failure::NoAnswer`] if the answer is not complete.
+    /// Any [`Failure`] of a request; [`Failure::NoAnswer`] if the response is incomplete.
     pub fn download(&self, path: &str, file: &mut impl io::Write) -> Result<u64, Failure> {
         let damaged_ms = self.download_with_header(path, file, strowger_api::DAMAGED_MS_HEADER)?;
         Ok(damaged_ms.and_then(|ms| ms.parse().ok()).unwrap_or(0))
@@ -261,7 +258,7 @@ impl Client {
         judge(&endpoint, status, &text)
     }
 
-    /// The first node that responds, with its status and body. Not generic, so that it is compiled once.
+    /// Sends with failover; returns the responding node, status and body. Not generic, so that it is compiled once.
     fn respond(
         &self,
         method: &str,
@@ -376,7 +373,7 @@ impl Payload for RawFile<'_> {
     }
 }
 
-/// The connections for requests.
+/// Builds the HTTP agent.
 fn agent(access: &Access, timeout: Duration) -> Result<ureq::Agent, Failure> {
     let tls = if access.roots.is_empty() { None } else { Some(access.tls()?) };
     let config = ureq::Agent::config_builder()
@@ -392,8 +389,8 @@ fn agent(access: &Access, timeout: Duration) -> Result<ureq::Agent, Failure> {
     Ok(ureq::Agent::with_parts(config, connector, resolver))
 }
 
-/// Connects as the connector in it does, and marks its errors: then nothing was sent. Later, when the request may have
-/// been carried out, a host can become unreachable too.
+/// Wraps a connector and tags its errors, which prove that nothing was sent. The error kind alone does not: a host can
+/// also become unreachable after the request was executed.
 #[derive(Debug)]
 struct Marking<C>(C);
 
@@ -412,7 +409,7 @@ impl<In: Transport, C: Connector<In>> Connector<In> for Marking<C> {
 fn missed(error: &ureq::Error) -> Missed {
     use ureq::Timeout;
     let unmade = match error {
-        // See `Marking`.
+        // See `TaggingConnector`.
         ureq::Error::Other(inner) => inner.downcast_ref::<io::Error>(),
         _ => None,
     };
@@ -431,7 +428,7 @@ fn missed(error: &ureq::Error) -> Missed {
         (ureq::Error::Timeout(_), _) => "timed out waiting for a response".to_owned(),
         (_, Some(error)) if error.kind() == io::ErrorKind::ConnectionRefused => "refused the connection".to_owned(),
         (_, Some(error)) => match error.get_ref().and_then(|inner| inner.downcast_ref()) {
-            // The words of our own verifier.
+            // The message from our own certificate verifier.
             Some(rustls::Error::General(why)) => why.clone(),
             _ => error.to_string(),
         },
@@ -440,7 +437,7 @@ fn missed(error: &ureq::Error) -> Missed {
     Missed { why, sent }
 }
 
-/// The value in an answer, or the failure that its status stands for.
+/// Decodes a successful response, or maps its status to a failure.
 fn judge<T: DeserializeOwned>(endpoint: &Endpoint, status: u16, text: &str) -> Result<T, Failure> {
     if (200..300).contains(&status) {
         return serde_json::from_str(text)

@@ -1,7 +1,7 @@
-//! Addresses of the nodes and the credentials for them: URLs, token, certificates.
+//! Node endpoints and credentials: URLs, token and certificates.
 //!
-//! Plain HTTP is allowed only to loopback, because every request contains the token. Any other
-//! node must show a certificate signed by the cluster's CA.
+//! Plain HTTP is allowed only to loopback, because every request contains the token. Any other node must present a
+//! certificate signed by the cluster's CA.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -100,7 +100,7 @@ fn split_host(rest: &str) -> Option<(String, Option<u16>)> {
 pub struct Token(String);
 
 impl Token {
-    /// Reads a token: one word of printable ASCII, because it becomes part of a header line.
+    /// Parses a token: printable ASCII without spaces, because it becomes part of a header line.
     pub fn parse(text: &str) -> Result<Self, String> {
         let token = text.trim();
         if token.is_empty() || !token.chars().all(|c| c.is_ascii_graphic()) {
@@ -109,7 +109,7 @@ impl Token {
         Ok(Self(token.to_owned()))
     }
 
-    /// The token itself, for the file that keeps it.
+    /// The raw token, for writing to its file.
     pub fn text(&self) -> &str {
         &self.0
     }
@@ -129,11 +129,11 @@ impl fmt::Debug for Token {
 /// Everything a client needs to reach the cluster.
 #[derive(Clone, Debug)]
 pub struct Access {
-    /// The nodes that the user has named, in the order they are tried.
+    /// The configured nodes, in the order they are tried.
     pub endpoints: Vec<Endpoint>,
     /// Bearer token.
     pub token: Option<Token>,
-    /// The file of the token. The nodes that were learned are remembered beside it.
+    /// The token file. Discovered nodes are cached next to it.
     pub token_file: Option<PathBuf>,
     /// Certificates of the cluster's CA, DER.
     pub roots: Vec<rustls_pki_types::CertificateDer<'static>>,

@@ -1,5 +1,4 @@
-//! Errors of operator commands, each with an exit code and a stable error code. Problems reported
-//! by the exchange keep the code it gave.
+//! CLI errors, each with an exit code and a stable error code. Errors reported by the server keep their own code.
 
 use std::path::PathBuf;
 
@@ -10,13 +9,13 @@ use thiserror::Error;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exit {
     Done = 0,
-    /// Refused by the exchange, or a check found something wrong.
+    /// Refused by the server, or a check failed.
     Refused = 1,
     Usage = 2,
     NotFound = 3,
     /// No node answered in time.
     Unreachable = 4,
-    /// A file is missing, unreadable or wrong.
+    /// A file is missing, unreadable or invalid.
     InvalidFile = 5,
 }
 
@@ -35,7 +34,7 @@ pub enum Failure {
         /// How to correct it.
         next: String,
     },
-    /// A URL that this program refuses to use.
+    /// An API URL that is malformed or insecure.
     #[error("invalid API URL {url}: {why}")]
     Address { url: String, why: &'static str },
     /// No node accepted the connection.
@@ -44,23 +43,23 @@ pub enum Failure {
         /// Each URL with its error.
         tried: String,
     },
-    /// A request was sent and no answer came.
+    /// A request was sent but no response arrived.
     #[error("no response from {url}: {why}")]
     NoAnswer { url: String, why: String },
-    /// The node answered with an error.
+    /// The node returned an error.
     #[error("{0}", problem.what)]
     Answered {
-        /// Exit code that fits the answer.
+        /// The corresponding exit code.
         exit: Exit,
-        /// HTTP status; `None` for an answer inside a stream.
+        /// HTTP status; `None` for an error inside a stream.
         status: Option<u16>,
         /// The problem as reported by the node.
         problem: Problem,
     },
-    /// The answer does not fit this version of the interface.
+    /// The response does not match this version of the API.
     #[error("invalid response from {url}: {why}")]
     Garbled { url: String, why: String },
-    /// The site file cannot be read or is no TOML.
+    /// The site file is unreadable or not valid TOML.
     #[error("site file: {what}")]
     Site {
         what: String,
@@ -71,10 +70,10 @@ pub enum Failure {
     #[error("attachment: {what}")]
     Attachment {
         what: String,
-        /// File and line that name it.
+        /// The file and line that refer to it.
         place: String,
     },
-    /// A table of customers or records cannot be read, or the file of refused lines cannot be written.
+    /// A customer or record file cannot be read, or the reject file cannot be written.
     #[error("customers: {what}")]
     CustomerFile {
         what: String,
@@ -93,22 +92,20 @@ pub enum Failure {
     /// The token or CA file cannot be used.
     #[error("{}: {why}", path.display())]
     Secret { path: PathBuf, why: String },
-    /// The CA of a node is not the one that the operator knows.
+    /// A node's CA does not match the fingerprint that the operator expects.
     #[error("the CA of {url} has the fingerprint {found}")]
     Untrusted {
         url: String,
-        /// The fingerprint of its CA.
         found: String,
     },
-    /// `doctor` found something wrong.
+    /// `doctor` checks failed.
     #[error("{wrong} of {checks} checks failed")]
     Unwell {
-        /// Failed checks.
         wrong: usize,
-        /// Checks made.
+        /// Total number of checks.
         checks: usize,
     },
-    /// A node that is being drained still has calls at the end of the time allowed.
+    /// A draining node still has calls when the timeout expires.
     #[error("{node} has {calls} calls")]
     Draining { node: String, calls: u64 },
     /// A command needs a terminal.
@@ -134,7 +131,7 @@ impl Failure {
         Self::Secret { path: path.into(), why: why.to_string() }
     }
 
-    /// A refusal that this program reports in the form of the node's own.
+    /// A client-side refusal, reported in the same form as a node's.
     pub fn refused(code: &str, what: &str, next: &str) -> Self {
         Self::Answered { exit: Exit::Refused, status: None, problem: problem(code, what, None, next) }
     }
@@ -166,7 +163,7 @@ impl Failure {
         }
     }
 
-    /// One line for a screen that already shows the node: without places and URLs.
+    /// A one-line message without locations and URLs, for a screen that already shows the node.
     pub fn summary(&self) -> String {
         format_problem(&Problem { place: None, ..self.problem() })
     }
@@ -256,12 +253,12 @@ pub fn describe_read_error(error: &std::io::Error) -> String {
     }
 }
 
-/// The next step after a mistake in a file: `usual`, unless there is no file to be corrected.
+/// The next step for a file error: `default`, unless the file does not exist.
 fn next_for<'n>(what: &str, usual: &'n str) -> &'n str {
     if what.ends_with(NO_FILE) { "check the path and your working directory" } else { usual }
 }
 
-/// One line for people: `SW0123 what; why; what next`.
+/// One human-readable line: `SW0123 what; why; what next`.
 pub fn format_problem(problem: &Problem) -> String {
     let mut text = format!("{} {}", problem.code, problem.what);
     for part in [&problem.place, &problem.next].into_iter().flatten() {

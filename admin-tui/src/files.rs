@@ -1,12 +1,10 @@
-//! Finds the nodes, the access token and the CA certificate when the command line does not name
-//! them.
+//! Finds the nodes, access token and CA certificate when the command line does not specify them.
 //!
-//! A node that runs on this machine tells the paths of its own files; the file system decides
-//! which users may read them. Otherwise the files are in the settings folder of the user or of
-//! the machine, where `strowger login` stored them or an operator copied them, or in the data folder
-//! of the node that should run here. [`crate::endpoint`] reads them.
+//! A local node reports the paths of its own files; file permissions decide which users may read them. Otherwise the
+//! files are in the user's or the system's configuration directory, where `strowger login` stored them or an operator
+//! copied them, or in the local node's data directory. [`crate::endpoint`] reads them.
 //!
-//! Beside each token stands which nodes [`crate::nodes`] has learned with it.
+//! The nodes that [`crate::nodes`] discovered with a token are cached next to that token.
 
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
@@ -22,24 +20,23 @@ use crate::endpoint::{Endpoint, Token, read_small};
 use crate::error::Failure;
 use crate::limits;
 
-/// Names of the files in every folder.
+/// File names, the same in every directory.
 const TOKEN: &str = "admin.token";
 const CA: &str = "ca.pem";
-/// The nodes of the last login, one URL a line.
+/// The nodes of the last login, one URL per line.
 const NODES: &str = "nodes";
 /// The user name, if the last login was with a password.
 const USER: &str = "user";
 
-/// The node on this machine.
 const NEAR: &str = "http://127.0.0.1:8080";
 
-/// The node file of the service on this machine.
+/// The local service's node file.
 const NODE_FILE: &str = "/etc/strowger/node.toml";
 
-/// The file in the user's folder with nodes that were learned with a token beside which the user may not write.
+/// The node cache in the user's configuration directory, for a token whose own directory is not writable.
 const ELSEWHERE: &str = "other.token.nodes";
 
-/// Longest answer that is read; it holds two paths.
+/// Response size limit; the response holds only two paths.
 const ANSWER_BYTES_MAX: usize = 64 * 1024;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -49,14 +46,14 @@ pub struct CredentialFiles {
     pub ca: Option<PathBuf>,
 }
 
-/// A node's answer with the paths of its files.
+/// The response of `/health/files`.
 #[derive(Deserialize)]
 struct Told {
     token_file: PathBuf,
     ca_file: PathBuf,
 }
 
-/// The part of a node file that says where the node has its files.
+/// The part of a node file that locates the data directory.
 #[derive(Deserialize)]
 struct NodeFile {
     node: NodePart,
@@ -64,21 +61,21 @@ struct NodeFile {
 
 #[derive(Deserialize)]
 struct NodePart {
-    /// `data` beside the node file unless it is written.
+    /// Defaults to `data` next to the node file.
     data: Option<PathBuf>,
 }
 
-/// The nodes that were learned with a token.
+/// The nodes discovered with a token.
 #[derive(Debug)]
 pub struct CachedNodes {
-    /// All nodes, those included that were named then.
+    /// All nodes, including those that were configured at the time.
     pub nodes: Vec<Endpoint>,
     pub age: Duration,
 }
 
 impl CredentialFiles {
-    /// Adds the files that the command line does not name. For nodes on loopback, first the files
-    /// named by the node there are used; for others, only the settings folders.
+    /// Fills in the files that the command line does not specify. For a loopback node, the files that it reports take
+    /// precedence; for other nodes, the configuration directories do.
     pub fn with_defaults(self, urls: &[String]) -> Self {
         if self.token.is_some() && self.ca.is_some() {
             return self;
@@ -91,8 +88,7 @@ impl CredentialFiles {
         };
         let of_node = || ask(endpoint.as_ref());
         let found = if near.is_some() {
-            // A file that this user may not read is used only if there is no other. The error then
-            // says which users may.
+            // An unreadable file is used only as a last resort, so that the error can say which users may read it.
             let told = of_node();
             let first = self.or(Self::of_session(near)).or(told.clone().readable());
             folders().fold(first, Self::or).or(told)
@@ -103,14 +99,15 @@ impl CredentialFiles {
         found.or_ca_beside_token()
     }
 
-    /// The files of a password login at this node. They precede its admin token, so that commands run as that user.
+    /// The files of a password login to this node. They take precedence over its admin token, so that commands run as
+    /// that user.
     fn of_session(node: Option<&Endpoint>) -> Self {
         let folder = own_folder().filter(|folder| folder.join(USER).is_file());
         let folder = folder.filter(|_| node.is_some_and(|node| default_nodes().contains(&node.to_string())));
         folder.map(|folder| Self::in_folder(&folder)).unwrap_or_default()
     }
 
-    /// A data folder has both files. Without the CA, no other node could be asked while the one here is dead.
+    /// A data directory holds both files. Without the CA, no other node could be reached while the local one is down.
     fn or_ca_beside_token(self) -> Self {
         let token = self.token.as_deref().filter(|token| is_in_safe_folder(token));
         let beside = token.map(|token| token.with_file_name(CA));
@@ -118,8 +115,7 @@ impl CredentialFiles {
         Self { ca, ..self }
     }
 
-    /// The files of the node that should run on this machine. Its node file says where they are, also while it is
-    /// dead.
+    /// The local node's files, located through its node file, which also works while the node is down.
     fn of_silent_node(node_file: &Path) -> Self {
         let data = || {
             let read: NodeFile = toml::from_str(&read_small(node_file).ok()?).ok()?;
@@ -145,12 +141,11 @@ impl CredentialFiles {
     }
 }
 
-/// The settings folders: the user's, then the machine's.
+/// The configuration directories: the user's, then the system's.
 fn folders() -> Vec<PathBuf> {
     own_folder().into_iter().chain([PathBuf::from("/etc/strowger")]).collect()
 }
 
-/// The user's settings folder.
 fn own_folder() -> Option<PathBuf> {
     let set = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty());
     let own = set("XDG_CONFIG_HOME").map(PathBuf::from);
@@ -158,8 +153,7 @@ fn own_folder() -> Option<PathBuf> {
     own.map(|folder| folder.join("strowger"))
 }
 
-/// The URLs of the nodes to ask when the command line names none: those of the last login, or the
-/// node on this machine.
+/// The default node URLs: those of the last login, or else the local node.
 pub fn default_nodes() -> Vec<String> {
     let stored = folders().into_iter().find_map(|folder| {
         let text = read_small(&folder.join(NODES)).ok()?;
@@ -169,8 +163,8 @@ pub fn default_nodes() -> Vec<String> {
     stored.unwrap_or_else(|| vec![NEAR.to_owned()])
 }
 
-/// Stores what is needed to reach a cluster in the user's settings folder, readable only for the
-/// user. Returns the folder.
+/// Stores a cluster's URLs and credentials in the user's configuration directory, readable only by the user. Returns
+/// the directory.
 pub fn save_login(
     urls: &[String],
     token: &Token,
@@ -188,12 +182,12 @@ pub fn save_login(
             None => remove(&folder.join(USER))?,
         }
         if certificates.is_empty() {
-            // That of another cluster would not fit the new token.
+            // A stale CA from another cluster would not match the new token.
             remove(&folder.join(CA))?;
         } else {
             write_own(&folder.join(CA), &certificates)?;
         }
-        // Last, because it makes commands use the others.
+        // Written last, because its presence makes commands use the other files.
         write_own(&folder.join(NODES), &format!("{}\n", urls.join("\n")))
     };
     written().map_err(|error| Failure::secret(&folder, error))?;
@@ -221,7 +215,7 @@ pub fn delete_login(used: Option<&Path>) -> Result<(), Failure> {
     removed.map_err(|error| Failure::secret(folder, error))
 }
 
-/// The files in which the nodes learned with a token are remembered. The first one that can be used is used.
+/// Candidate paths of a token's node cache, in order of preference.
 fn memories(token_file: &Path) -> impl Iterator<Item = PathBuf> {
     let mut name = token_file.file_name().unwrap_or_default().to_owned();
     name.push(".nodes");
@@ -231,14 +225,14 @@ fn memories(token_file: &Path) -> impl Iterator<Item = PathBuf> {
     beside.into_iter().chain(own)
 }
 
-/// False where everybody may write, as in /tmp: somebody else could put a file beside the token to be sent it.
+/// False for a world-writable directory such as /tmp, where another user could plant a file next to the token to have
+/// the token sent to them.
 fn is_in_safe_folder(token_file: &Path) -> bool {
     let folder = token_file.with_file_name(".").metadata();
     folder.is_ok_and(|about| about.mode() & 0o002 == 0)
 }
 
-/// Remembers the URLs of the nodes that were learned with the token in this file. If they cannot be written down,
-/// the next command learns them anew.
+/// Caches the node URLs discovered with this token. If that fails, the next command rediscovers them.
 pub fn cache_nodes(token_file: &Path, urls: &[String]) {
     let text = format!("{}\n", urls.join("\n"));
     let write = |path: &PathBuf| -> io::Result<()> {
@@ -250,9 +244,9 @@ pub fn cache_nodes(token_file: &Path, urls: &[String]) {
     let _ = memories(token_file).find(|path| write(path).is_ok());
 }
 
-/// The nodes that were last learned with the token in this file. `None` if none of the `named` ones is among them: then
-/// these belong to another cluster, or nobody has ever answered there. `None` too if the token is newer, since the
-/// cluster may have been founded anew.
+/// The nodes last discovered with this token. `None` if no `configured` node is among them, since those then belong to
+/// another cluster or have never responded. Also `None` if the token is newer than the cache, since the cluster may
+/// have been re-created.
 pub fn cached_nodes(token_file: &Path, named: &[Endpoint]) -> Option<CachedNodes> {
     let written = |path: &Path| path.metadata().and_then(|about| about.modified()).ok();
     let token_written = written(token_file);
@@ -261,18 +255,18 @@ pub fn cached_nodes(token_file: &Path, named: &[Endpoint]) -> Option<CachedNodes
         let urls = text.split_whitespace();
         let nodes: Vec<Endpoint> = urls.filter_map(|url| Endpoint::parse(url).ok()).collect();
         let written = written(&path).filter(|written| Some(*written) >= token_written)?;
-        // A time to come is that of a clock which was wrong.
+        // A future timestamp comes from a wrong clock, so treat it as stale.
         let age = written.elapsed().unwrap_or(Duration::MAX);
         let is_same = nodes.iter().any(|node| named.contains(node));
         is_same.then_some(CachedNodes { nodes, age })
     })
 }
 
-/// Replaces a file as a whole.
+/// Atomically replaces a file, readable only by its owner.
 pub(crate) fn write_own(path: &Path, text: &str) -> io::Result<()> {
-    // Other commands may write it at the same time.
+    // The pid keeps concurrent commands from sharing a temporary file.
     let draft = path.with_extension(format!("{}.new", std::process::id()));
-    // A file that exists would keep its mode.
+    // An existing file would keep its mode.
     remove(&draft)?;
     let mut options = std::fs::OpenOptions::new();
     let mut file = options.write(true).create_new(true).mode(0o600).open(&draft)?;
@@ -296,7 +290,7 @@ fn pem(certificate: &[u8]) -> String {
     format!("-----BEGIN CERTIFICATE-----\n{lines}-----END CERTIFICATE-----\n")
 }
 
-/// Asks the node on this machine, if one listens at that address or port.
+/// Queries the local node for its file paths, if one listens at that address or port.
 fn ask(endpoint: Option<&Endpoint>) -> CredentialFiles {
     let port = endpoint.map_or(8080, |endpoint| endpoint.port);
     let named = endpoint.filter(|endpoint| !endpoint.tls);
@@ -305,8 +299,8 @@ fn ask(endpoint: Option<&Endpoint>) -> CredentialFiles {
     let Some(told) = question(address) else {
         return CredentialFiles::default();
     };
-    // Any program may listen there and name files that we would read and send. So accept only
-    // regular files with the expected names.
+    // Any process could listen there and name files that we would then read and send, so accept only regular files with
+    // the expected names.
     let meant = |path: PathBuf, name: &str| {
         let plain = path.symlink_metadata().map_or(true, |about| about.is_file());
         let fits = path.is_absolute() && path.file_name() == Some(name.as_ref()) && plain;
@@ -317,7 +311,7 @@ fn ask(endpoint: Option<&Endpoint>) -> CredentialFiles {
 
 fn question(address: SocketAddr) -> Option<Told> {
     let mut stream = TcpStream::connect_timeout(&address, limits::CONNECT_TIMEOUT).ok()?;
-    // A busy node answers late, and without its files the command has no token.
+    // Allow a busy node the full timeout: without its files the command has no token.
     let began = Instant::now();
     stream.set_read_timeout(Some(limits::ANSWER_TIMEOUT)).ok()?;
     let request = format!("GET /health/files HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
@@ -327,7 +321,7 @@ fn question(address: SocketAddr) -> Option<Told> {
     while began.elapsed() < limits::ANSWER_TIMEOUT && answer.len() < ANSWER_BYTES_MAX {
         let length = stream.read(&mut piece).ok().filter(|length| *length > 0)?;
         answer.extend_from_slice(piece.get(..length)?);
-        // The other side may keep the connection open: the answer ends with its JSON.
+        // The peer may keep the connection open, so stop once the JSON is complete.
         let text = String::from_utf8_lossy(&answer);
         let Some((head, body)) = text.split_once("\r\n\r\n") else {
             continue;
@@ -349,12 +343,12 @@ mod tests {
 
     use super::*;
 
-    /// A node that answers once, with these paths.
+    /// A mock node that responds once with these paths.
     fn node(token: &Path, ca: &Path) -> String {
         slow_node(token, ca, Duration::ZERO)
     }
 
-    /// The same, after some time.
+    /// Like [`node`], but responds after a delay.
     fn slow_node(token: &Path, ca: &Path, after: Duration) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
         let url = format!("http://{}", listener.local_addr().expect("bound"));
@@ -377,7 +371,7 @@ mod tests {
         assert_eq!((found.token, found.ca), (Some(token), Some(ca)));
     }
 
-    /// A busy node answers late; without its files the command would go without a token.
+    /// A busy node responds late; without its files the command would have no token.
     #[test]
     fn a_slow_node_is_waited_for() {
         let folder = tempfile::tempdir().expect("a folder");
@@ -438,7 +432,7 @@ mod tests {
         let mode = only.metadata().expect("there").permissions().mode();
         assert_eq!((mode & 0o777, files.count()), (0o600, 0));
 
-        // The token of a cluster that was founded anew at the same address.
+        // The token of a cluster that was re-created at the same address.
         let file = std::fs::File::create(&token).expect("written");
         let later = std::time::SystemTime::now() + Duration::from_secs(60);
         file.set_modified(later).expect("it is ours");

@@ -1,11 +1,11 @@
-//! The limits of this program, with what happens when one is reached.
+//! Limits and timeouts of the CLI and console, and what happens when each is reached.
 
 use std::time::Duration;
 
 /// If a node does not accept the connection within this time, the next one is tried.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
 
-/// An operator command waits this long for an answer, then ends with exit code 4.
+/// A CLI command waits this long for a response, then exits with code 4.
 pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long a write with an unknown outcome is retried: longer than a failover. Then the user must check the state.
@@ -13,102 +13,99 @@ pub const RETRY_PERIOD: Duration = Duration::from_secs(10);
 
 pub const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
-/// How long a node may take to say whether it honours idempotency keys. Then the next one is asked.
+/// How long a node may take to report whether it honours idempotency keys before the next one is tried.
 pub const RETRY_PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Applying a site takes longer, because 10,000 rows and sound files may have to be replicated.
+/// Applying a site takes longer, because 10,000 rows and audio files may have to be replicated.
 pub const APPLY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The longest SQL query, plus its wait for a slot and for the reporting database.
 pub const QUERY_TIMEOUT: Duration = Duration::from_secs(180);
 
-/// Longest time for the sound of a recording: an hour of it has 115 MB, and some lines are slow.
+/// Timeout for downloading a recording: an hour of audio is 115 MB, and some links are slow.
 pub const SOUND_TIMEOUT: Duration = Duration::from_secs(1_800);
 
-/// The console waits this long for an answer, then tries the next node. So it is attached again
-/// within a second after a node falls silent.
+/// The console waits this long for a response, then tries the next node, so it fails over within a second of a node
+/// becoming unresponsive.
 pub const CONSOLE_TIMEOUT: Duration = Duration::from_millis(700);
 
 /// The console requests the data it shows at least this often.
 pub const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Data that the screen shows in a corner only is requested this often.
+/// Poll interval for background data, such as status areas.
 pub const RARE_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Lists that change only when somebody does something, such as cases, are requested after events, and otherwise
-/// this often.
+/// Fallback poll interval for lists that are refreshed by events, such as cases.
 pub const QUIET_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Answers that are much work for a node are requested this often.
+/// Poll interval for expensive queries.
 pub const SELDOM_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The console waits this long for such an answer. It shows other data meanwhile.
+/// The console's timeout for expensive queries. Other data keeps updating meanwhile.
 pub const LONG_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// For an erasure preview, which reads every table with personal data.
 pub const FULL_SCAN_TIMEOUT: Duration = Duration::from_secs(3_600);
 
-/// Cases in a list of the console; with a filter, it looks among more.
+/// Cases that the console loads without a filter.
 pub const CASES_SHOWN: usize = 200;
 
-/// Cases among which a filter looks; the exchange gives no more at once.
+/// Cases loaded while a filter is active; the server's maximum page size.
 pub const CASES_FILTERED: usize = 1_000;
 
 pub const RECORDINGS_SHOWN: usize = 200;
 
-/// Calls with an outcome that the console lists.
+/// Completed calls that the console lists.
 pub const TALKS_SHOWN: usize = 200;
 /// Open conversations, and problem messages, that the console loads.
 pub const CONVERSATIONS_SHOWN: usize = 1_000;
 /// The latest messages of a conversation that the console shows.
 pub const MESSAGES_SHOWN: u32 = 20;
-/// Characters that it shows of each.
+/// Characters shown of each message.
 pub const MESSAGE_CHARACTERS_SHOWN: usize = 2_000;
 
 pub const TASKS_SHOWN: usize = 200;
 
 pub const MEMBERS_SHOWN: usize = 100;
 
-/// People whom the console names in a dry run of a campaign.
+/// Matching customers listed in a campaign dry run.
 pub const PEOPLE_NAMED: usize = 100;
 
-/// Records of each kind on the card of a customer, and cases.
+/// Records of each kind, and cases, shown on a customer page.
 pub const BELONGINGS_SHOWN: usize = 20;
 
-/// Changes on the card of a customer, and of a case.
+/// Change history entries shown for a customer or case.
 pub const CHANGES_SHOWN: usize = 20;
 
-/// Events that follow each other faster than this cause only one request.
+/// Events within this interval are coalesced into one request.
 pub const COALESCE_INTERVAL: Duration = Duration::from_millis(200);
 
-/// After an answer, the console waits this many times as long as the answer took before it
-/// requests the topic again.
+/// The console waits this multiple of a response's latency before it requests the topic again.
 pub const REST_FACTOR: u32 = 3;
 
-/// Longest such wait, so that one slow answer does not make the board look dead.
+/// Caps that backoff, so that one slow response does not make the dashboard look frozen.
 pub const REST_MAX: Duration = Duration::from_secs(1);
 
 /// The console checks its timers this often.
 pub const TICK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// News is drawn at most this often. Keys have their effect at once.
+/// Minimum interval between redraws for new data. Key presses redraw immediately.
 pub const DRAW_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Figures older than this are marked stale on the status line.
+/// Data older than this is marked stale on the status line.
 pub const STALE_AFTER: Duration = Duration::from_millis(1_500);
 
 /// When every node has refused the event stream, the next round starts after this time.
 pub const STREAM_RETRY: Duration = Duration::from_millis(250);
 
-/// If a stream brings nothing for this time, not even a ping, its node is taken to be stuck and
-/// the next one is tried. Nodes send a ping every 5 s; older versions, which may still run during
-/// an upgrade, every 15 s.
+/// If a stream is idle for this long, without even a ping, its node is considered hung and the next one is tried. Nodes
+/// send a ping every 5 s; older versions, which may still run during an upgrade, every 15 s.
 pub const STREAM_SILENCE: Duration = Duration::from_secs(31);
 
-/// Longest answer that is read; a longer one is an error.
+/// Maximum response size; a larger response is an error.
 pub const ANSWER_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
-/// Longest event that is read; a longer one ends the stream.
+/// Maximum event size; a larger event ends the stream.
 pub const EVENT_BYTES_MAX: usize = 1024 * 1024;
 
 pub const SITE_BYTES_MAX: u64 = 16 * 1024 * 1024;
@@ -121,55 +118,55 @@ pub const ATTACHMENTS_BYTES_MAX: u64 = 128 * 1024 * 1024;
 
 pub const SECRET_BYTES_MAX: u64 = 64 * 1024;
 
-/// Letters read as the answer to a question; further ones are ignored.
+/// Maximum input read for a prompt; the rest is ignored.
 pub const ANSWER_LETTERS_MAX: u64 = 64;
 
-/// The console asks this often which nodes there are.
+/// The console's node discovery interval.
 pub const NODES_INTERVAL: Duration = Duration::from_secs(10);
 
-/// If no node has said it, the console asks again after this time.
+/// Retry delay after a failed discovery.
 pub const NODES_RETRY: Duration = Duration::from_secs(1);
 
-/// An operator command asks which nodes there are if the last answer is older than this: on the day on which a cluster
-/// is set up, nodes are added one after the other.
+/// A CLI command rediscovers nodes if the cache is older than this. It is short because nodes are added in quick
+/// succession while a cluster is being set up.
 pub const NODES_RECENT: Duration = Duration::from_secs(60);
 
-/// Most nodes that can be given; further URLs are refused. No more are learned either.
+/// Maximum number of configured nodes; further URLs are refused. Also caps discovery.
 pub const ENDPOINTS_MAX: usize = 32;
 
-/// Longest filter; further letters are ignored.
+/// Maximum filter length; further characters are ignored.
 pub const FILTER_CHARS_MAX: usize = 64;
 
-/// Longest message to an agent; further letters are ignored. The exchange takes 500 bytes, and a Chinese
-/// character has three.
+/// Maximum length of a message to an agent; further characters are ignored. The server accepts 500 bytes, and a Chinese
+/// character takes three.
 pub const MESSAGE_CHARS_MAX: usize = 160;
 
-/// Longest note on a case that the console takes; further letters are ignored. The exchange takes longer ones.
+/// Maximum length of a case note in the console; further characters are ignored. The server accepts longer ones.
 pub const NOTE_CHARS_MAX: usize = 500;
 
-/// Things that can be open in the console, each from the one before; further ones are not opened.
+/// Maximum depth of nested detail pages; further ones are not opened.
 pub const PAGES_MAX: usize = 16;
 
-/// Agents on the first screen besides those who need a look. No screen has more lines; the list of agents has all.
+/// Agents on the overview besides those who need attention. No screen has more lines; the Agents view lists all.
 pub const FIRST_AGENTS_MAX: usize = 100;
 
 /// Messages waiting for the console's loop. When the queue is full, senders wait.
 pub const MESSAGES_MAX: usize = 256;
 
-/// Extensions with a wrong password that `doctor` names; further ones are counted.
+/// Extensions with a wrong password that `doctor` lists; the rest are only counted.
 pub const REFUSED_NAMED: usize = 5;
 
-/// `doctor` reports a node that lacks more entries than this.
+/// `doctor` reports a node that lags by more log entries than this.
 pub const LAG_MAX: u64 = 1_000;
 
-/// A certificate that ends sooner should have been renewed months ago.
+/// Minimum remaining validity of a node certificate; one that expires sooner should have been renewed months ago.
 pub const CERTIFICATE_LEFT_MIN: Duration = Duration::from_secs(60 * 86_400);
 
-/// The same for SIP over TLS. ACME clients renew only 30 days before expiry.
+/// Minimum remaining validity of the SIP TLS certificate. ACME clients renew only 30 days before expiry.
 pub const SIP_CERTIFICATE_LEFT_MIN: Duration = Duration::from_secs(14 * 86_400);
 
-/// How often `doctor` asks again while the nodes have applied different entries, because state
-/// hashes can be compared only at the same entry.
+/// How many times `doctor` retries while the nodes' applied indexes differ, because state hashes are comparable only at
+/// the same index.
 pub const HASH_ROUNDS: u32 = 5;
 
 /// Pause between those rounds.
@@ -181,7 +178,7 @@ pub const DRAIN_LOOK: Duration = Duration::from_millis(100);
 /// Smallest terminal the console draws on.
 pub const TERMINAL_MIN: (u16, u16) = (60, 12);
 
-/// Customers sent in one request; the exchange accepts no more.
+/// Customers per import request; the server's maximum.
 pub const IMPORT_ROWS: usize = 1_000;
 
 /// How long an import tries to find a node that accepts its rows before it gives up.
@@ -189,33 +186,33 @@ pub const IMPORT_PATIENCE: Duration = Duration::from_secs(60);
 
 pub const IMPORT_RETRY: Duration = Duration::from_millis(500);
 
-/// Rows of an import with a doubt that are named; further ones are only counted.
+/// Import warnings that are printed; the rest are only counted.
 pub const DOUBTS_TOLD: usize = 5;
 
-/// Call records or tasks listed when no number is given.
+/// Default number of CDRs or tasks listed.
 pub const RECORDS_USUAL: usize = 100;
 
-/// A watched list is shown again after this pause.
+/// Refresh interval of a watched list.
 pub const WATCH_PAUSE: Duration = Duration::from_secs(2);
 
-/// Most calls that are listed behind a figure; further ones are left out, with a word.
+/// Maximum calls listed when drilling into a statistic; the rest are omitted with a note.
 pub const FIGURE_CALLS_MAX: usize = 10_000;
 
 pub const RECORDS_PAGE: usize = 1_000;
 
-/// `cdr export` says on a terminal how far it is each time it has written this many records.
+/// On a terminal, `cdr export` reports progress every this many records.
 pub const EXPORT_TOLD_EVERY: usize = 50_000;
 
-/// Extensions that `site new` takes from a table; the exchange takes no more in one import.
+/// Extensions that `site new` reads from a file; the server's maximum per import.
 pub const NEW_EXTENSIONS_MAX: usize = 20_000;
 
-/// How long `call transfer` waits for the end of its transfer. A busy phone has refused by then; after that the
-/// command says that nobody has answered yet.
+/// How long `call transfer` waits for the result. A busy phone has rejected the call by then; after that the command
+/// reports that there is no answer yet.
 pub const TRANSFER_GLANCE: Duration = Duration::from_secs(1);
 
-/// The same with `--wait`. Forwards and ring groups may ring one after the other.
+/// The timeout with `--wait`. Forwards and ring groups may ring in sequence.
 pub const TRANSFER_AWAITED: Duration = Duration::from_secs(600);
 
-/// A longer request is sent only when the node asks for it (RFC 9110 §10.1.1). A node that refuses the token closes the
-/// connection at once, and its answer would be lost while the rest is still being sent.
+/// Larger requests use `Expect: 100-continue` (RFC 9110 §10.1.1). A node that rejects the token closes the connection
+/// immediately, and its response would be lost while the body is still being sent.
 pub const UNASKED_BYTES_MAX: usize = 16_384;

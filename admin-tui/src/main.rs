@@ -1,9 +1,8 @@
-//! `strowger`, the program for operators. Its commands send a request to a node over HTTP and
-//! print the answer; `strowger console` is the screen of supervisors, and `strowger agent` the
-//! desk of an agent.
+//! `strowger`, the operator CLI. Each command sends an HTTP request to a node and prints the response. `strowger
+//! console` is the supervisor TUI, and `strowger agent` the agent desktop.
 //!
-//! Nothing here decides about calls, and no figure is computed here that a node computes. So all
-//! commands and the console show the same values.
+//! The CLI makes no call control decisions and recomputes no statistics that a node provides, so all commands and the
+//! console show the same values.
 
 mod agent;
 mod cli;

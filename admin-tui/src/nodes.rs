@@ -1,9 +1,9 @@
-//! Nodes that the user has not named. A client that knows one node asks it for the others, so that it can go on
-//! when that one dies, and remembers them for its next start.
+//! Node discovery. A client that knows one node asks it for the others, so that it can fail over, and caches them for
+//! its next start.
 //!
-//! A node knows the addresses in its own network, which may not lead there from here. So another node is taken only
-//! once it has answered here too, with a certificate of the cluster, and it is tried after those that the user has
-//! named. It is left out when the cluster does not name it any more, and not while it is down.
+//! A node reports addresses in its own network, which may be unreachable from here. A discovered node is therefore
+//! accepted only after it has responded with a cluster certificate, and is tried after the configured ones. It is
+//! dropped when the cluster stops listing it, but not merely because it is down.
 
 use std::net::{IpAddr, ToSocketAddrs};
 use std::time::Duration;
@@ -18,12 +18,12 @@ use crate::error::Failure;
 use crate::files::{self, CachedNodes};
 use crate::limits;
 
-/// Adds the nodes that were remembered with the token of this client.
+/// Adds the nodes cached for this client's token.
 pub fn load_cached(client: &Client) {
     client.add_nodes(remembered(client).into_iter().flat_map(|known| known.nodes));
 }
 
-/// Learns the other nodes, unless that was done lately or there is no token beside which they could be remembered.
+/// Discovers the other nodes, unless the cache is fresh or there is no token file to cache them next to.
 pub fn discover_if_stale(client: &Client) {
     let is_old = |known: CachedNodes| known.age >= limits::NODES_RECENT;
     if client.access().token_file.is_some() && remembered(client).is_none_or(is_old) {
@@ -37,7 +37,7 @@ fn remembered(client: &Client) -> Option<CachedNodes> {
     files::cached_nodes(access.token_file.as_deref()?, &access.endpoints)
 }
 
-/// Asks which nodes there are, adds those that are reached from here, and remembers them.
+/// Lists the cluster's nodes, then adds and caches those that are reachable.
 pub fn discover(client: &Client) -> Result<(), Failure> {
     let found = find_reachable(client, limits::CONSOLE_TIMEOUT)?;
     client.add_nodes(found.clone());
@@ -71,10 +71,10 @@ pub fn update_login_ca(client: &Client) {
     }
 }
 
-/// The nodes of the cluster that the client knows, or that answer here within `timeout`: first the one that has named
-/// the others.
+/// The cluster's nodes that the client already knows or that respond within `timeout`, starting with the one that
+/// listed them.
 pub fn find_reachable(client: &Client, timeout: Duration) -> Result<Vec<Endpoint>, Failure> {
-    // A screen that uses this client stays attached where it is.
+    // Fork, so that a console sharing this client stays attached to its node.
     let client = client.fork(timeout)?;
     let addresses = client.call(ops::node_addresses())?;
     let teller = client.endpoint(client.attached());
@@ -82,7 +82,7 @@ pub fn find_reachable(client: &Client, timeout: Duration) -> Result<Vec<Endpoint
     let others = elsewhere(&teller, &addresses).into_iter();
     let others = others.filter(|node| !node.tls || has_authority);
     let known = client.nodes();
-    // They are asked at the same time, since each that is out of reach takes a while.
+    // Probe concurrently, since each unreachable node takes until the timeout.
     let asked = others.take(limits::ENDPOINTS_MAX - 1).map(|node| {
         let (client, is_known) = (client.clone(), known.contains(&node));
         std::thread::spawn(move || {
@@ -95,8 +95,7 @@ pub fn find_reachable(client: &Client, timeout: Duration) -> Result<Vec<Endpoint
     Ok(std::iter::once(teller).chain(answered).collect())
 }
 
-/// The nodes at these addresses, apart from the one that has named them. Only a node on this machine can name others
-/// on this machine.
+/// Endpoints for `addresses`, excluding `source` itself. Loopback addresses are accepted only from a loopback node.
 fn elsewhere(teller: &Endpoint, addresses: &[String]) -> Vec<Endpoint> {
     let own = (teller.host.as_str(), teller.port).to_socket_addrs();
     let own: Vec<IpAddr> = own.map_or_else(|_| Vec::new(), |own| own.map(|address| address.ip()).collect());

@@ -1,12 +1,10 @@
-//! Writes call records, customers and other records into a file that Excel and its kin open by a double click: a
-//! workbook (`.xlsx`) or CSV.
+//! Exports CDRs, customers and other records as a workbook (`.xlsx`) or CSV that spreadsheets open directly.
 //!
-//! Rows go to the disk as they come, so a million records take no more memory than ten. The file
-//! gets its name when it is whole; an export that fails leaves none.
+//! Rows are streamed to disk, so memory use is constant. The file gets its final name only when complete; a failed
+//! export leaves no file.
 //!
-//! Numbers and names come from callers. A workbook stores them as text. In CSV, text that a
-//! spreadsheet would take for a formula or cut like a number (`+49…`, `0301…`) begins with an
-//! apostrophe.
+//! Numbers and names are untrusted caller input. A workbook stores them as text. In CSV, text that a spreadsheet would
+//! interpret as a formula or mangle as a number (`+49…`, `0301…`) is prefixed with an apostrophe.
 
 use std::fs::File;
 use std::io::{BufWriter, Write};
@@ -31,8 +29,8 @@ pub enum Separator {
 }
 
 impl Separator {
-    /// The one that Excel expects where people live by this time zone. A line `sep=…` would name
-    /// it everywhere, but then Excel no longer recognises UTF-8.
+    /// The separator that Excel expects in this time zone's locale. A `sep=…` line would work everywhere, but stops
+    /// Excel from recognising UTF-8.
     fn usual(zone: &TimeZone) -> Self {
         let name = zone.iana_name().unwrap_or_default();
         let points = ["Europe/London", "Europe/Dublin", "Europe/Malta"];
@@ -48,37 +46,36 @@ impl Separator {
     }
 }
 
-/// How the values of a column are shown.
+/// How a column's values are formatted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// As it is, with control characters made visible.
+    /// Verbatim, with control characters escaped.
     Text,
-    /// As it is, to be read again: with its lines.
+    /// Verbatim with line breaks, so that it can be re-imported.
     Lines,
-    /// The same, but a plain number gets no apostrophe in CSV.
+    /// Like `Lines`, but a plain number gets no apostrophe in CSV.
     Imported,
-    /// RFC 3339, shown by the site's clock.
+    /// RFC 3339, shown in the site's time zone.
     Time,
     /// Milliseconds, shown in seconds.
     Duration,
-    /// Milliseconds, shown in seconds with their thousandths.
+    /// Milliseconds, shown as seconds with three decimals.
     ExactDuration,
-    /// A whole number.
+    /// An integer.
     Number,
-    /// A text that is a decimal number.
+    /// A decimal number stored as a string.
     Decimal,
-    /// Several texts, with commas between them.
+    /// A list of strings, comma-separated.
     Names,
 }
 
 #[derive(Clone, Debug)]
 pub struct Column {
     pub heading: String,
-    /// Its width in letters.
+    /// Width in characters.
     pub width: u8,
-    /// The field of the records that it shows.
+    /// The record field to show.
     pub field: String,
-    /// How it shows the values.
     pub kind: Kind,
 }
 
@@ -89,10 +86,9 @@ impl Column {
     }
 }
 
-/// The columns of a file, and the name of its sheet.
+/// A file's columns and sheet name.
 #[derive(Clone, Debug)]
 pub struct Layout {
-    /// The name of the sheet.
     pub name: String,
     pub columns: Vec<Column>,
 }
@@ -102,8 +98,8 @@ impl Layout {
         Self { name: "Calls".to_owned(), columns: CALLS.map(Column::new).into() }
     }
 
-    /// That of the calls behind a statement, which charges a second minute for a talk of 60.4 seconds: nothing is cut
-    /// from their durations.
+    /// The layout for a statement's calls. Durations are exact, because a call of 60.4 seconds is billed a second
+    /// minute.
     pub fn for_statement() -> Self {
         let mut layout = Self::calls();
         for column in &mut layout.columns {
@@ -141,10 +137,10 @@ const CALLS: [(&str, u8, &str, Kind); 23] = [
     ("No sound from", 18, "no_sound_from", Kind::Names),
 ];
 
-/// Digits of a number that Excel keeps.
+/// Excel's numeric precision, in digits.
 const DIGITS_KEPT: usize = 15;
 
-/// A value on its way into a cell.
+/// A converted cell value.
 #[derive(Clone, Debug, PartialEq)]
 enum Cell {
     Empty,
@@ -154,7 +150,7 @@ enum Cell {
     /// Local time in seconds since 1970.
     Time(i64),
     Number(u32),
-    /// A decimal number, and how it was written.
+    /// A decimal number, with its original text.
     Decimal(f64, String),
 }
 
@@ -189,7 +185,7 @@ impl Cell {
             }),
             Kind::Decimal => value.as_str().map(|text| match text.parse::<f64>() {
                 Ok(number) if number.is_finite() && text.len() <= DIGITS_KEPT => Self::Decimal(number, text.to_owned()),
-                // Excel would round it, or it is from a time when the field had another form.
+                // Excel would round it, or it predates a change of the field's type.
                 _ => Self::Text(text.to_owned()),
             }),
         };
@@ -197,15 +193,15 @@ impl Cell {
     }
 }
 
-/// A file of records that is being written.
+/// An export file being written.
 pub struct Sheet {
     path: PathBuf,
     columns: Vec<Column>,
-    /// The file until it is whole. It is removed if the export fails.
+    /// The temporary file, which is removed if the export fails.
     part: PathBuf,
     zone: TimeZone,
     rows: Rows,
-    /// True if its readers write a comma before the fraction of a number: their Excel makes a date of `12.5`.
+    /// Use a decimal comma; Excel in such locales reads `12.5` as a date.
     has_comma: bool,
 }
 
@@ -215,12 +211,12 @@ enum Rows {
 }
 
 impl Sheet {
-    /// Begins a file of call records. The ending of its name says which kind it becomes.
+    /// Creates a CDR export. The file extension selects the format.
     pub fn create(path: &Path, separator: Option<Separator>, zone: &TimeZone) -> Result<Self, Failure> {
         Self::with_layout(path, separator, zone, Layout::calls())
     }
 
-    /// The same for records with other columns.
+    /// Like [`Self::create`], with custom columns.
     pub fn with_layout(
         path: &Path,
         separator: Option<Separator>,
@@ -254,7 +250,7 @@ impl Sheet {
             columns,
             part,
             zone: zone.clone(),
-            // In Switzerland a point stands there, although its files have semicolons.
+            // Switzerland uses semicolons but a decimal point.
             has_comma: separator == Separator::Semicolon && zone.iana_name() != Some("Europe/Zurich"),
         })
     }
@@ -276,7 +272,7 @@ impl Sheet {
         added.map_err(|why| unwritten(&self.path, why))
     }
 
-    /// Completes the file and gives it its name.
+    /// Completes the file and renames it to its final path.
     pub fn finish(mut self) -> Result<(), Failure> {
         let written = match &mut self.rows {
             Rows::Excel(excel) => excel.save(&self.part).map_err(|error| error.to_string()),
@@ -289,7 +285,7 @@ impl Sheet {
 
 impl Drop for Sheet {
     fn drop(&mut self) {
-        // After a success it has its final name, and there is nothing to remove.
+        // After a successful export the file has been renamed, so this is a no-op.
         let _ = std::fs::remove_file(&self.part);
     }
 }
@@ -308,11 +304,11 @@ fn begin_csv(
     columns: &[Column],
 ) -> Result<csv::Writer<BufWriter<File>>, std::io::Error> {
     let mut file = BufWriter::new(File::create(part)?);
-    // The mark by which Excel recognises UTF-8.
+    // Excel needs the BOM to recognise UTF-8.
     file.write_all("\u{feff}".as_bytes())?;
     let mut csv =
         csv::WriterBuilder::new().delimiter(separator.byte()).terminator(csv::Terminator::CRLF).from_writer(file);
-    // Names of fields come from many hands, as their texts do.
+    // Field names are user-defined, so they are escaped like values.
     let headings = columns.iter().map(|column| column.heading.clone());
     csv.write_record(headings.map(|heading| csv_text(Cell::Text(heading))))?;
     Ok(csv)
@@ -337,21 +333,21 @@ fn csv_text(cell: Cell) -> String {
     }
 }
 
-/// A workbook. Its rows wait in a temporary file beside it.
+/// A workbook. Its rows are buffered in a temporary file in the same directory.
 struct Excel {
     book: Workbook,
     layout: Layout,
-    /// The sheet being written, and the full ones before it.
+    /// The sheet being written.
     sheet: Worksheet,
     full: Vec<Worksheet>,
     row: u32,
     time: Format,
 }
 
-/// Rows of a sheet; Excel has no more.
+/// Excel's row limit per sheet.
 const ROWS_MAX: u32 = 1_048_576;
 
-/// Seconds since 1970 as Excel counts time: in days, of which 25,569 had passed by then.
+/// Converts seconds since 1970 to an Excel serial date, in which the Unix epoch is day 25,569.
 fn days(seconds: i64) -> f64 {
     const DAY: i64 = 86_400;
     let whole = i32::try_from(seconds.div_euclid(DAY)).unwrap_or(i32::MAX);
@@ -385,7 +381,7 @@ impl Excel {
             match cell {
                 Cell::Empty => {}
                 Cell::Text(text) | Cell::Numeral(text) => {
-                    // Excel takes no longer texts.
+                    // Excel's cell length limit.
                     let text: String = text.chars().take(32_767).collect();
                     self.sheet.write_string(self.row, column, text)?;
                 }
@@ -415,7 +411,7 @@ impl Excel {
     }
 }
 
-/// A sheet with headings that stay in view, and with filters.
+/// A sheet with a frozen header row and an autofilter.
 fn new_sheet(book: &mut Workbook, layout: &Layout, number: usize) -> Result<Worksheet, XlsxError> {
     let mut sheet = book.new_worksheet_with_constant_memory()?;
     let name = match number {

@@ -1,6 +1,6 @@
-//! The event stream of one node over a WebSocket.
+//! One node's event stream over a WebSocket.
 //!
-//! It connects only to the given node. After a loss, the caller chooses the next one.
+//! It connects only to the given node. After a disconnect, the caller chooses the next one.
 
 use futures_util::StreamExt;
 use serde_json::Value;
@@ -25,7 +25,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin + Send> Wire for T {}
 pub struct EventStream {
     socket: WebSocketStream<Box<dyn Wire>>,
     url: String,
-    /// When the last message or ping came.
+    /// When the last message or ping was received.
     heard_at: Instant,
 }
 
@@ -33,20 +33,20 @@ pub struct EventStream {
 pub enum StreamItem {
     /// An event, with its original JSON.
     Event(Box<Event>, Value),
-    /// The node ended the stream or died.
+    /// The node closed the stream or failed.
     Ended(String),
-    /// The node refuses to continue from this cursor.
+    /// The node refuses to resume from this cursor.
     Refused(Failure),
 }
 
 impl EventStream {
-    /// Connects and asks for the events after `from`, a cursor or `now`.
+    /// Connects and subscribes to events after `from`, a cursor or `now`.
     pub async fn open(access: &Access, endpoint: &Endpoint, from: &str) -> Result<Self, Failure> {
         let path = ops::events().param("from", from).to_string();
         Self::open_path(access, endpoint, &path).await
     }
 
-    /// The same with a complete request target.
+    /// Like [`Self::open`], with a complete request target.
     pub async fn open_path(access: &Access, endpoint: &Endpoint, path: &str) -> Result<Self, Failure> {
         let url = endpoint.to_string();
         let opened = tokio::time::timeout(limits::CONSOLE_TIMEOUT, connect(access, endpoint, path));
@@ -57,7 +57,7 @@ impl EventStream {
         }
     }
 
-    /// Waits for the next message. Dropping the future loses nothing.
+    /// Waits for the next message. Cancel safe.
     pub async fn next(&mut self) -> StreamItem {
         loop {
             let until = self.heard_at + limits::STREAM_SILENCE;

@@ -1,7 +1,7 @@
-//! Prepares text for a terminal: removes control characters, measures columns, cuts to fit.
+//! Prepares text for a terminal: escapes control characters, measures width and truncates.
 //!
-//! Text from phones, agents' names or logs must pass through [`sanitise`] before it is drawn or
-//! printed, so that outsiders cannot send control sequences to the terminal.
+//! Text from phones, agent names or logs must pass through [`sanitise`] before it is drawn or printed, so that
+//! untrusted input cannot inject terminal control sequences.
 
 use std::borrow::Cow;
 
@@ -52,12 +52,12 @@ pub fn width(text: &str) -> usize {
     text.width()
 }
 
-/// True for printable ASCII, as most texts are. Each byte of it takes one column.
+/// Fast path: printable ASCII takes one column per byte.
 fn is_plain(text: &str) -> bool {
     text.bytes().all(|byte| (b' '..=b'~').contains(&byte))
 }
 
-/// `text` in exactly `columns` columns: padded, or cut with an ellipsis.
+/// `text` in exactly `columns` columns: padded, or truncated with an ellipsis.
 pub fn fit(text: &str, columns: usize) -> String {
     let have = width(text);
     if have <= columns {
@@ -81,7 +81,7 @@ pub fn fit(text: &str, columns: usize) -> String {
     cut
 }
 
-/// Like [`fit`], but keeps up to `tail` columns of the end behind the ellipsis.
+/// Like [`fit`], but keeps up to `tail` trailing columns after the ellipsis.
 pub fn fit_middle(text: &str, columns: usize, tail: usize) -> String {
     if width(text) <= columns {
         return fit(text, columns);
@@ -133,8 +133,7 @@ pub fn fit_right(text: &str, columns: usize) -> String {
     format!("{}{text}", " ".repeat(columns - have))
 }
 
-/// Breaks text into lines of at most `columns` columns: between words, and within a word that is longer, such as
-/// a Chinese sentence.
+/// Wraps text at `columns` columns, between words where possible. Longer words, such as a Chinese sentence, are split.
 pub fn wrap(text: &str, columns: usize) -> Vec<String> {
     let (mut lines, mut line) = (Vec::new(), String::new());
     for word in text.split(' ') {
@@ -165,7 +164,7 @@ pub fn duration(ms: u64) -> String {
     }
 }
 
-/// Converts thousandths to per cent.
+/// Formats permille as a percentage.
 pub fn format_percent(permille: u64) -> String {
     if permille >= 1_000 {
         return "100%".to_owned();
@@ -178,8 +177,7 @@ pub fn instant_ms(time: &str) -> Option<i64> {
     time.parse::<jiff::Timestamp>().ok().map(jiff::Timestamp::as_millisecond)
 }
 
-/// An RFC 3339 time without its fraction and with a space, as tables show it. One that [`local`]
-/// has made stays as it is.
+/// Formats an RFC 3339 time for tables, with a space and no fraction. The output of [`local`] passes through unchanged.
 pub fn format_timestamp(time: &str) -> String {
     match time.parse::<jiff::Timestamp>() {
         Ok(t) if time.ends_with('Z') => t.strftime("%Y-%m-%d %H:%M:%SZ").to_string(),
@@ -187,7 +185,7 @@ pub fn format_timestamp(time: &str) -> String {
     }
 }
 
-/// An RFC 3339 time by the clock of a time zone, with the distance from UTC.
+/// Formats an RFC 3339 time in a time zone, with its UTC offset.
 pub fn local(time: &str, zone: &jiff::tz::TimeZone) -> String {
     match time.parse::<jiff::Timestamp>() {
         Ok(t) if *zone != jiff::tz::TimeZone::UTC => {
@@ -198,7 +196,7 @@ pub fn local(time: &str, zone: &jiff::tz::TimeZone) -> String {
     }
 }
 
-/// A length of time such as `90s`, `30m`, `2h` or `1d`, in seconds.
+/// Parses a duration such as `90s`, `30m`, `2h` or `1d` into seconds.
 pub fn duration_s(text: &str) -> Result<u64, String> {
     let units = [('s', 1), ('m', 60), ('h', 3_600), ('d', 86_400)];
     let found = units.into_iter().find_map(|(unit, seconds)| {
@@ -209,7 +207,7 @@ pub fn duration_s(text: &str) -> Result<u64, String> {
     found.ok_or_else(|| "use a duration such as 90s, 30m, 2h or 1d".to_owned())
 }
 
-/// The time of day of an RFC 3339 time, by the clock of a time zone.
+/// The time of day of an RFC 3339 time, in a time zone.
 pub fn time_of_day(time: &str, zone: &jiff::tz::TimeZone) -> String {
     match time.parse::<jiff::Timestamp>() {
         Ok(t) if *zone == jiff::tz::TimeZone::UTC => t.strftime("%H:%M:%SZ").to_string(),
@@ -218,7 +216,7 @@ pub fn time_of_day(time: &str, zone: &jiff::tz::TimeZone) -> String {
     }
 }
 
-/// Sanitised cells, each fitted to its width, one blank apart.
+/// Sanitised cells, each fitted to its width, separated by one space.
 pub fn fit_row<const N: usize>(cells: [&str; N], widths: [usize; N]) -> String {
     let cells = cells.into_iter().zip(widths);
     let cells: Vec<String> = cells.map(|(cell, width)| fit(&sanitise(cell), width)).collect();

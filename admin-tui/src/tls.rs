@@ -1,9 +1,8 @@
-//! TLS to a node, for requests and for the event stream, and the first look at its CA.
+//! TLS for requests and the event stream, and fetching a node's CA on first contact.
 //!
-//! A node's certificate contains the name of the node, not its address, and the cluster's CA
-//! signs only nodes of that cluster. So a node is trusted if its certificate is a server
-//! certificate signed by that CA, whatever the URL says. No other CA is ever trusted.
-//! SNI is off, because a node answers its public DNS name with the company's certificate.
+//! A node's certificate contains the node's name, not its address, and the cluster's CA signs only that cluster's
+//! nodes. So a node is trusted if it presents a server certificate signed by that CA, regardless of the URL's host. No
+//! other CA is ever trusted. SNI is off, because a node serves the company's certificate for its public DNS name.
 
 use std::fmt;
 use std::io::{Read, Write};
@@ -40,8 +39,8 @@ pub fn config(roots: &[CertificateDer<'static>]) -> Result<Arc<ClientConfig>, ru
     Ok(Arc::new(config))
 }
 
-/// Nodes renew their certificates long before the end, so a date that does not fit means that a clock
-/// is wrong: the error says what each one shows.
+/// Nodes renew their certificates long before expiry, so a validity error indicates clock skew. The error shows both
+/// times.
 fn name_clocks(error: rustls::Error) -> rustls::Error {
     let (now, side, limit) = match &error {
         rustls::Error::InvalidCertificate(CertificateError::ExpiredContext { time, not_after }) => {
@@ -95,8 +94,7 @@ impl ServerCertVerifier for ClusterVerifier {
     strowger_types::tls_signature_checks!();
 }
 
-/// The certificate of the CA that the node at `endpoint` presents. Nothing proves yet that it is
-/// the right one, so nothing is sent to the node.
+/// Fetches the CA certificate that the node at `endpoint` presents. It is not yet verified, so no request is sent.
 pub fn fetch_ca(endpoint: &Endpoint) -> Result<CertificateDer<'static>, Failure> {
     presented(endpoint).map_err(|why| Failure::NoNode { tried: format!("{endpoint} {why}") })
 }
@@ -126,7 +124,7 @@ fn presented(endpoint: &Endpoint) -> Result<CertificateDer<'static>, Box<dyn std
     }
 }
 
-/// Accepts any certificate, to look at it.
+/// Accepts any certificate, so that it can be inspected.
 #[derive(Debug)]
 struct FirstLook;
 
@@ -145,7 +143,7 @@ impl ServerCertVerifier for FirstLook {
     strowger_types::tls_signature_checks!();
 }
 
-/// Adds TLS to the connections of requests to `https`.
+/// Wraps `https` connections in TLS.
 pub struct TlsLayer(pub Option<Arc<ClientConfig>>);
 
 impl fmt::Debug for TlsLayer {
@@ -246,12 +244,12 @@ mod tests {
         Authority { der: certificate.der().clone(), pem: certificate.pem(), issuer: Issuer::new(params, key) }
     }
 
-    /// A node with TLS that answers every request with an empty list.
+    /// A mock TLS node that responds to every request with an empty list.
     fn node(authority: &Authority) -> String {
         node_until(authority, 4_000)
     }
 
-    /// The same with a certificate that ends when this year begins.
+    /// Like [`node`], with a certificate that expires at the start of `year`.
     fn node_until(authority: &Authority, year: i32) -> String {
         let key = KeyPair::generate().expect("a key");
         let mut params = CertificateParams::new(vec!["n1.0a.strowger".to_owned()]).expect("a name");

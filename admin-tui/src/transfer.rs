@@ -1,26 +1,26 @@
-//! How a transfer ends. The answer to its command says only that it has begun; events tell the rest.
+//! Transfer results. The command's response only confirms the start; the outcome arrives as an event.
 
 use serde_json::Value;
 use strowger_api::{Action, Event};
 
-/// A command that passes a party on, or asks a third party first.
+/// A pending transfer or consultation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transfer {
     call: String,
-    /// It is over when the third party answers the one that asks.
+    /// A consultation completes when the consulted party answers.
     asks_first: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TransferResult {
-    /// Somebody has answered, or the party has a place in a queue.
+    /// The target answered, or the call entered a queue.
     Taken,
-    /// It has failed, for this reason in English.
+    /// Failed, with the reason in English.
     Failed(&'static str),
 }
 
 impl Transfer {
-    /// The transfer that a command begins or completes, if it does.
+    /// The transfer that a command starts or completes, if any.
     pub fn from_action(action: &Action) -> Option<Self> {
         let (call, asks_first) = match action {
             Action::CallTransfer { call, consult, .. } => (call.clone(), *consult),
@@ -30,12 +30,12 @@ impl Transfer {
         Some(Self { call, asks_first })
     }
 
-    /// True if this command takes the party back: then the transfer has not failed.
+    /// True if `action` retrieves the held party, which cancels the transfer rather than failing it.
     pub fn is_cancelled_by(&self, action: &Action) -> bool {
         matches!(action, Action::CallReconnect { call } if *call == self.call)
     }
 
-    /// Its end, if this event tells of it.
+    /// The transfer's result, if `event` reports it.
     pub fn result(&self, event: &Event) -> Option<TransferResult> {
         if !event.entity.eq_ignore_ascii_case(&self.call) {
             return None;
@@ -54,7 +54,7 @@ impl Transfer {
 
 pub const CALL_OVER: &str = "the call has ended";
 
-/// The reason why a transfer has failed with this SIP status.
+/// The failure reason for a transfer's SIP status.
 pub fn reason(status: u64) -> &'static str {
     match status {
         486 | 600 | 603 => "busy or declined",

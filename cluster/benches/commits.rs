@@ -1,8 +1,8 @@
-//! Commits per second, and processor time per commit: three nodes in one process on 127.0.0.1,
-//! with real fsync and mutual TLS. The time covers all three nodes.
+//! Commits per second and CPU time per commit, for three nodes in one process on 127.0.0.1, with real fsync and mutual
+//! TLS. The CPU time covers all three nodes.
 //!
-//! Run: `cargo bench -p strowger-cluster --bench commits [-- LINGER_MS]`. The data goes
-//! to the temporary directory; set TMPDIR to a real disk when /tmp is memory.
+//! Run: `cargo bench -p strowger-cluster --bench commits [-- LINGER_MS]`. Data goes to the temporary directory; set
+//! TMPDIR to a real disk if /tmp is a tmpfs.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,9 +1,7 @@
-//! Join tokens and removed nodes, kept in the cluster's own table: they decide which nodes may
-//! enter.
+//! Admission control: join tokens and removed nodes, stored in the cluster's internal table.
 //!
-//! Commands are applied from the log like all others, so a token works only once on every node
-//! and across restarts. Certificates are handled by [`crate::identity`], and the membership of
-//! the Raft group by [`crate::membership`].
+//! The commands are applied from the log, so a token is single-use across all nodes and restarts. Certificates are
+//! handled by [`crate::identity`], and Raft membership by [`crate::membership`].
 
 use std::collections::BTreeSet;
 
@@ -20,14 +18,14 @@ use crate::store::{Family, Store, decode, encode};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Token")]
 pub(crate) struct JoinTokenRow {
-    /// The node number it is for, if that was fixed when the token was made.
+    /// The node number, if it was fixed when the token was created.
     node: Option<NodeNumber>,
     expires_ms: u64,
-    /// The newcomer that used it: hash of its key, and the number it got.
+    /// The key hash and assigned number of the node that redeemed the token.
     used: Option<([u8; 32], NodeNumber)>,
 }
 
-/// An expired token is kept for one more day, so that a late newcomer learns the reason.
+/// Expired tokens are retained for a day, so that a late join fails with a specific error.
 const KEPT_MS: u64 = 24 * 3_600_000;
 
 /// Applies `command`, adding its writes to `batch`.
@@ -53,18 +51,17 @@ pub fn apply(
     }
 }
 
-/// True when a join token of this hash is known here, used or not.
+/// Whether a join token with this hash exists, used or not.
 pub fn is_known_token(store: &Store, group: GroupId, hash: &[u8; 32]) -> Result<bool, StoreError> {
     Ok(store.read(Family::State, &token_key(group, hash))?.is_some())
 }
 
-/// True when `node` was removed from the cluster.
 pub fn is_removed(store: &Store, group: GroupId, node: NodeNumber) -> Result<bool, StoreError> {
     Ok(store.read(Family::State, &removed_key(group, node))?.is_some())
 }
 
-/// Nodes that were admitted and are not in `members`, because they have never started. Each is
-/// named until its token is old enough to be deleted.
+/// Nodes that were admitted but never started, and so are not in `members`. Each is listed until its token's retention
+/// ends.
 pub fn pending_joins(
     store: &Store,
     group: GroupId,
@@ -117,6 +114,7 @@ impl Desk<'_> {
             return Ok(InternalReply::TooMany);
         }
         let key = token_key(self.group, hash);
+        // A retried `Invite` must not reset a token that has been redeemed meanwhile.
         if self.store.read(Family::State, &key)?.is_none() {
             self.put(&key, &encode(&token));
         }
@@ -135,7 +133,7 @@ impl Desk<'_> {
             return Ok(InternalReply::Wrong);
         };
         if let Some((used_by, node)) = token.used {
-            // The same newcomer asks again because our answer was lost. It is still admitted.
+            // A retry by the same node after a lost response is idempotent.
             let same = used_by == *key_hash;
             return Ok(if same { InternalReply::Admitted(node) } else { InternalReply::Used });
         }
@@ -154,11 +152,12 @@ impl Desk<'_> {
         };
         token.used = Some((*key_hash, node));
         self.put(&key, &encode(&token));
+        // Token rows are swept, so the number needs its own row to stay reserved.
         self.put(&number_key(self.group, node), &[]);
         Ok(InternalReply::Admitted(node))
     }
 
-    /// A node number is given only once, even if its node never came or was removed.
+    /// Node numbers are never reused, even if the node never started or was removed.
     fn is_taken(&self, node: NodeNumber) -> Result<bool, StoreError> {
         let given = self.store.read(Family::State, &number_key(self.group, node))?.is_some();
         Ok(given || self.members.contains(&node) || is_removed(self.store, self.group, node)?)
@@ -172,7 +171,7 @@ impl Desk<'_> {
         Ok(node)
     }
 
-    /// Deletes expired unused tokens and counts the open ones.
+    /// Deletes tokens past their retention and counts the remaining unused ones.
     fn count_after_sweep(&mut self, stamp_ms: u64) -> Result<usize, StoreError> {
         let family = self.store.family(Family::State);
         let mut count = 0;

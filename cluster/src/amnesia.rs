@@ -1,20 +1,18 @@
-//! The amnesia check: a starting node takes part only after peers have found that it lost no
-//! data.
+//! The amnesia check: a starting node participates in Raft only after peers have confirmed that it lost no data.
 //!
-//! When an old copy of a data directory is put back, or a disk loses synced writes, the node has
-//! forgotten votes it gave and entries it acknowledged. It could then give a majority to a leader
-//! that lacks acknowledged entries. So every node regularly reports its position to its peers:
-//! its incarnation, its vote, and the last committed entry it has on disk. They store the highest
-//! values. A starting node asks them first. Until enough peers have compared its position with
-//! their records and found nothing missing, it neither votes nor accepts entries.
+//! When a stale copy of a data directory is restored, or a disk loses synced writes, the node has lost votes it cast
+//! and entries it acknowledged. It could then help elect a leader that lacks acknowledged entries. So every node
+//! periodically reports its position to its peers: its incarnation, its vote, and its last durable committed entry. The
+//! peers store the high-water mark. A starting node neither votes nor accepts entries until enough peers have compared
+//! its position with that mark and found nothing missing.
 //!
-//! "Enough" means as many as form a majority together with the node itself; without them nothing
-//! can be decided anyway. The node waits for an answer or a timeout of every peer, because a loss
-//! may be known to only one of them. A node that has lost data writes that down and stays out until
-//! it is repaired, because the incarnation rises with each start and would hide the loss.
+//! "Enough" is a majority, counting the node itself; without one nothing can be committed anyway. The node waits for
+//! every peer to respond or time out, because only one of them may be able to detect the loss. A node that has lost
+//! data persists a marker and stays fenced until it is repaired, because the incarnation increases with each start and
+//! would mask the loss.
 //!
-//! Invariant: the compared values never fall on a disk that keeps synced data. Committed entries
-//! are never removed, and votes and incarnations only rise.
+//! Invariant: the compared values never decrease on a disk that honours fsync. Committed entries are never removed, and
+//! votes and incarnations only increase.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -41,14 +39,14 @@ use crate::transport::wire::StreamKind;
 #[serde(rename = "Seen")]
 pub struct HighWaterMark {
     incarnation: IncarnationNumber,
-    /// A random number of each process. It shows when one incarnation number is used twice.
+    /// A random per-process ID, which detects reuse of an incarnation number.
     process: u64,
     vote: Option<Vote>,
-    /// The last entry that it knew to be committed and had on disk.
+    /// The last durable entry known to be committed.
     committed: Option<LogId>,
 }
 
-/// A node reports its position.
+/// A node's report of its position.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct AmnesiaReport {
     seen: HighWaterMark,
@@ -56,16 +54,16 @@ pub struct AmnesiaReport {
     last: Option<LogId>,
     /// True when the node is starting and waits for this check.
     starts: bool,
-    /// The highest position that the sender has seen of the receiver.
+    /// The sender's high-water mark for the receiver.
     of_you: Option<HighWaterMark>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "AmnesiaAnswer")]
 pub enum AmnesiaResponse {
-    /// Nothing is missing. Contains the position of the node that answers.
+    /// Nothing is missing. Carries the responder's own position.
     Fine(HighWaterMark),
-    /// The node has lost data: it had been further.
+    /// The node has lost data: it is behind its high-water mark.
     Forgot {
         /// The incarnation in which it was seen.
         incarnation: IncarnationNumber,
@@ -75,14 +73,14 @@ pub enum AmnesiaResponse {
 }
 
 impl HighWaterMark {
-    /// True when a node at the position `now`, with `last` as the end of its log, lacks something
-    /// that was reported before.
+    /// Whether a node at position `current`, whose log ends at `last`, lacks something that it reported earlier.
     fn missing(&self, now: &Self, last: Option<LogId>) -> bool {
-        // A running process does not lose data; an older report of it may arrive after a newer
-        // one.
+        // A running process does not lose data, but its reports may arrive out of order.
         if (self.incarnation, self.process) == (now.incarnation, now.process) {
             return false;
         }
+        // Compared with the end of the log, because the commit index is persisted lazily and may go back in a crash
+        // without any loss.
         self.incarnation >= now.incarnation || self.vote > now.vote || self.committed > last
     }
 
@@ -91,7 +89,7 @@ impl HighWaterMark {
     }
 }
 
-/// The highest position of `node` that this node has stored.
+/// The stored high-water mark for `node`.
 fn stored_position(store: &Store, node: NodeNumber) -> Result<Option<HighWaterMark>, StoreError> {
     store.load(Family::Local, &keys::peer_position(node), "last known peer state")
 }
@@ -101,8 +99,7 @@ pub(crate) fn last_seen(store: &Store, node: NodeNumber) -> Result<(IncarnationN
     Ok(stored_position(store, node)?.map_or((0, None), |seen| (seen.incarnation, seen.vote)))
 }
 
-/// The reason why this node may not take part, if peers found in an earlier incarnation that it
-/// had lost data.
+/// The fence reason, if peers detected data loss in an earlier incarnation.
 pub fn stored_fence(store: &Store) -> Result<Option<FenceReason>, StoreError> {
     let marker = store.load(Family::Local, keys::FORGOT, "data loss marker")?;
     Ok(marker.map(|(incarnation, index)| FenceReason::Forgot { incarnation, index }))
@@ -119,8 +116,7 @@ impl Core {
         }
     }
 
-    /// Compares the position that a node reports with the stored one, and stores the higher
-    /// values. Waits for the disk.
+    /// Compares a reported position with the stored high-water mark and advances the mark. Blocks on disk I/O.
     pub fn answer_amnesia_check(
         self: &Arc<Self>,
         from: NodeNumber,
@@ -128,7 +124,7 @@ impl Core {
     ) -> Result<AmnesiaResponse, String> {
         self.compare_with_peer(from, report.of_you.as_ref());
         let said = |error: StoreError| error.to_string();
-        // If the disk hangs, the nodes that asked give up after the same time.
+        // If the disk hangs, the requesters time out after the same interval.
         let turn = self.peer_position_lock.try_lock_for(limits::AMNESIA_TIMEOUT);
         let _turn = turn.ok_or("disk write timed out")?;
         let known = stored_position(&self.store, from).map_err(said)?;
@@ -142,14 +138,16 @@ impl Core {
             return Ok(known.forgot());
         }
         self.peers_with_lost_data.lock().remove(&from);
+        // A new incarnation that passed the check supersedes what the previous one reported about its availability.
         if known.is_none_or(|known| known.incarnation < now.incarnation) {
             self.availability.record(from, None);
         }
+        // A starting node's mark is synced, because the node begins to vote on the strength of this response.
         self.store_highest(from, known, now, report.starts).map_err(said)?;
         Ok(AmnesiaResponse::Fine(self.report(false, from).seen))
     }
 
-    /// Stores the higher values of the known position and the present one.
+    /// Stores the field-wise maximum of the known and the current position.
     fn store_highest(
         &self,
         node: NodeNumber,
@@ -168,15 +166,13 @@ impl Core {
         self.store.write_local(&keys::peer_position(node), &encode(&furthest), sync)
     }
 
-    /// Stores the position of a peer that answered. A node that has just joined has no other
-    /// report of it.
+    /// Stores the position from a peer's response. A newly joined node has no other record of it.
     fn note_peer(&self, node: NodeNumber, seen: HighWaterMark) {
         let _turn = self.peer_position_lock.lock();
         let kept = stored_position(&self.store, node).and_then(|known| {
             let older = known.is_some_and(|known| known.missing(&seen, seen.committed));
             if older {
-                // This answer arrived after a newer report. If the peer lost data, that is found
-                // when it asks.
+                // This response arrived after a newer report. Real data loss is detected when the peer reports.
                 return Ok(());
             }
             self.store_highest(node, known, seen, false)
@@ -186,9 +182,9 @@ impl Core {
         }
     }
 
-    /// Compares the position that `peer` has stored for this node with the real one. If nothing
-    /// is missing, `peer` counts as having confirmed it. That matters when the voters this node
-    /// knows of were all replaced meanwhile: the new ones confirm it here.
+    /// Compares the high-water mark that `peer` holds for this node with the actual position. If nothing is missing,
+    /// that counts as a confirmation by `peer`. This matters when all voters known to this node have since been
+    /// replaced: the new ones confirm it here.
     fn compare_with_peer(self: &Arc<Self>, peer: NodeNumber, of_us: Option<&HighWaterMark>) {
         let now = self.report(false, self.node);
         match of_us.filter(|of_us| of_us.missing(&now.seen, now.last)) {
@@ -209,7 +205,7 @@ impl Core {
         let core = self.clone();
         task::spawn(async move {
             let store = core.store.clone();
-            // Write this down first, because the daemon ends once the node is fenced off.
+            // Persist the marker first, because the daemon exits once the node is fenced.
             let kept =
                 task::spawn_blocking(move || store.write_local(keys::FORGOT, &encode(&(incarnation, index)), true));
             if let Ok(Ok(Err(error))) = tokio::time::timeout(limits::AMNESIA_TIMEOUT, kept).await {
@@ -228,13 +224,13 @@ impl Core {
         peers.remove(&self.node);
         let told = peers.into_iter().map(|node| {
             let core = self.clone();
-            // Unreachable peers do not matter, because this node does not take part anyway.
+            // Errors are ignored: this node is fenced either way.
             async move { drop(core.report_to(node, false).await) }
         });
         futures_util::future::join_all(told).await;
     }
 
-    /// Reports this node's position to one peer, which answers whether anything is missing.
+    /// Reports this node's position to one peer, which checks it for data loss.
     async fn report_to(&self, node: NodeNumber, starts: bool) -> Result<AmnesiaResponse, CallError> {
         let report = self.report(starts, node);
         let timeout = limits::AMNESIA_TIMEOUT;
@@ -242,22 +238,20 @@ impl Core {
         asked.await
     }
 
-    /// Decides whether this node answers `from` as a voter.
+    /// Decides whether this node may respond to `from` as a voter.
     pub fn check_participation(self: &Arc<Self>, from: NodeNumber) -> Result<(), String> {
         if !self.is_amnesia_checked() {
             return Err("no peer has checked this node yet".to_owned());
         }
         if self.votes_alone() {
-            // No other node can lead a cluster whose only voter is this one. If one tries, this
-            // node has probably forgotten the other voters, and entries it wrote since then must
-            // not meet their log.
+            // No other node can lead a cluster whose only voter is this one. If one tries, this node has probably lost
+            // its membership, and the entries it has written since must not be merged with the others' log.
             task::spawn(self.clone().ask_unknown_voter(from));
             return Err("this node knows of no other voter".to_owned());
         }
         Ok(())
     }
 
-    /// True while this node knows of no other voter.
     fn votes_alone(&self) -> bool {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -265,7 +259,7 @@ impl Core {
         membership.voter_ids().eq([self.node])
     }
 
-    /// Asks a peer that should not exist whether this node has lost data.
+    /// Runs the amnesia check against a peer that is not a known voter.
     async fn ask_unknown_voter(self: Arc<Self>, peer: NodeNumber) {
         if let Ok(answer) = self.report_to(peer, false).await {
             self.forgotten(answer);
@@ -277,8 +271,8 @@ impl Core {
         self.amnesia_checked.load(Ordering::Acquire) && !self.has_lost_data.load(Ordering::Acquire)
     }
 
-    /// The peers to ask, without this node itself, and how many of them must confirm it. These
-    /// are the voters or, if the node knows of none, the members named when it joined.
+    /// The peers to query, and how many confirmations are required. These are the other voters or, if none are known,
+    /// the seeds from the join.
     fn checkers(&self) -> (BTreeSet<NodeNumber>, usize) {
         let mut checkers = self.voter_set();
         let count = checkers.len();
@@ -286,12 +280,13 @@ impl Core {
             checkers.extend(self.identity.seeds.iter().map(|(node, _)| *node));
         }
         checkers.remove(&self.node);
+        // A majority, less this node. At least one peer must confirm, unless there is none.
         let needed = (count / 2).max(1).min(checkers.len());
         (checkers, needed)
     }
 }
 
-/// Asks peers until enough have confirmed that nothing is missing, then lets this node take part.
+/// Polls peers until enough have confirmed that nothing is missing, then enables participation in Raft.
 pub async fn check(core: Arc<Core>) {
     let began = Instant::now();
     let mut told = false;
@@ -302,6 +297,7 @@ pub async fn check(core: Arc<Core>) {
             let (core, node) = (core.clone(), *node);
             async move { (node, core.report_to(node, true).await) }
         });
+        // Wait for every response, not just a majority: only one peer may hold the mark that shows the loss.
         for (node, answer) in futures_util::future::join_all(answers).await {
             match answer {
                 Ok(AmnesiaResponse::Fine(seen)) => {
@@ -332,8 +328,7 @@ pub async fn check(core: Arc<Core>) {
     }
 }
 
-/// Regularly reports this node's position to the other members, and learns from them whether it
-/// has lost data.
+/// Periodically reports this node's position to the other members, and fences it if one detects data loss.
 pub async fn report_regularly(core: Arc<Core>) {
     let mut pause = beat::aligned_interval(limits::AMNESIA_REPORT);
     while core.next_tick(&mut pause).await {

@@ -1,4 +1,4 @@
-//! Whether a node may answer from its data, and if not, why. Lack of quorum is no such reason.
+//! Whether a node may serve reads from its data, and if not, why. Loss of quorum alone does not make it unavailable.
 //!
 //! An unavailable node cannot commit, so it reports directly to its peers, which keep the report in memory.
 
@@ -19,7 +19,7 @@ use crate::transport::Transport;
 use crate::transport::wire::StreamKind;
 use crate::{Cluster, beat, limits};
 
-/// Why a node must not answer from its data.
+/// Why a node must not serve reads.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Unavailable {
     /// It has stopped voting and serving.
@@ -28,7 +28,7 @@ pub enum Unavailable {
         /// The cause, without keys or paths.
         cause: String,
     },
-    /// It has joined, and received nothing yet.
+    /// It has joined but received no data yet.
     Empty,
     /// It is applying the entries that it missed.
     Replaying {
@@ -39,18 +39,18 @@ pub enum Unavailable {
     Receiving {
         bytes: u64,
     },
-    /// It is installing that snapshot.
+    /// It is installing a received snapshot.
     Installing,
     /// `strowgerd repair` is copying the leader's rows.
     Repairing {
         rows: u64,
-        /// The leader's estimate of all rows.
+        /// The leader's estimate of the row count.
         total: u64,
     },
 }
 
 impl Unavailable {
-    /// From a message `SWnnnn: cause: details`. The details may quote a key, and so personal data.
+    /// Parses `SWnnnn: cause: details`. Drops the details, which may quote a key and thus personal data.
     pub fn fenced(message: &dyn fmt::Display) -> Self {
         let message = message.to_string();
         let mut parts = message.split(": ").map(str::to_owned);
@@ -86,7 +86,7 @@ pub(crate) struct Availability {
     fenced: CancellationToken,
     /// A child of `fenced`, replaced after each snapshot installation.
     rows: Mutex<CancellationToken>,
-    /// Cancelled once this node knows whether it is behind, or has waited long enough for a leader.
+    /// Cancelled once this node knows whether it is behind, or has timed out waiting for a leader.
     started: CancellationToken,
     snapshot: Mutex<Option<Unavailable>>,
     /// The index to reach, and when a leader with quorum last confirmed it.
@@ -142,7 +142,7 @@ impl SnapshotProgress<'_> {
         *self.availability.snapshot.lock() = Some(Unavailable::Receiving { bytes: self.bytes });
     }
 
-    /// Call it before any row is replaced.
+    /// Must be called before any row is replaced.
     pub(crate) fn installing(&self) {
         *self.availability.snapshot.lock() = Some(Unavailable::Installing);
         self.availability.read_guard().cancel();
@@ -153,6 +153,8 @@ impl Drop for SnapshotProgress<'_> {
     fn drop(&mut self) {
         let mut rows = self.availability.rows.lock();
         if rows.is_cancelled() {
+            // A cancelled token cannot be reset. Readers that overlapped the installation keep the old one, and so
+            // discard their results.
             *rows = self.availability.fenced.child_token();
         }
         *self.availability.snapshot.lock() = None;
@@ -187,8 +189,8 @@ impl Cluster {
         self.core.availability.started.cancelled().await;
     }
 
-    /// Take it before reading rows. Once it is cancelled they may have been incomplete, because the node was fenced or
-    /// installed a snapshot.
+    /// Take this before reading rows. If it is cancelled afterwards, the read may be incomplete because the node was
+    /// fenced or installed a snapshot.
     pub fn read_guard(&self) -> CancellationToken {
         self.core.availability.read_guard()
     }
@@ -198,6 +200,7 @@ impl Cluster {
         let reports = self.core.availability.reports.lock().clone();
         let current = reports.into_iter().filter_map(|(node, (report, at))| {
             self.members().iter().find(|member| member.node == node)?;
+            // A fence report never expires, because a fenced daemon may exit and cannot refresh it.
             if !report.is_catching_up() || at.elapsed() < limits::PROGRESS_TTL {
                 return Some((node, report));
             }
@@ -223,7 +226,7 @@ pub(crate) async fn report_regularly(core: Arc<Core>) {
             _ = every.tick() => {}
             _ = events.recv() => {}
         }
-        // Every new node is empty for a moment, which deserves no alarm.
+        // Every new node is briefly empty, which should not raise an alarm.
         let state = core.unavailable().filter(|state| *state != Unavailable::Empty);
         if state.is_some() || was_unavailable {
             let mut peers: Vec<_> = core.members().iter().map(|member| member.node).collect();

@@ -1,7 +1,7 @@
-//! Common moments for regular work.
+//! Timer coalescing for periodic work.
 //!
-//! A node looks after many small things several times a second. If each had moments of its own, the
-//! processor would be woken for each, and that costs more than the work. So they share moments.
+//! A node runs many small jobs several times a second. With independent timers, each would wake the CPU, which costs
+//! more than the work itself. So their deadlines are aligned to a shared tick.
 
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 
-/// Time between two common moments.
+/// The period of the shared tick.
 const BEAT: Duration = Duration::from_millis(50);
 
-/// The first common moment.
+/// The time of the first tick.
 static FIRST: LazyLock<Instant> = LazyLock::new(Instant::now);
 
 /// The shortest period of an [`aligned_interval`] after [`slow_down`].
@@ -26,15 +26,14 @@ pub fn slow_down() {
     IS_SLOW.store(true, Ordering::Relaxed);
 }
 
-/// The last common moment that is not later than `pause` from now. For a `pause` below 50 ms it may
-/// have passed.
+/// The last shared tick within `delay` from now. For a `delay` below 50 ms it may be in the past.
 pub fn aligned_deadline(pause: Duration) -> Instant {
     let first = *FIRST;
     last_until(Instant::now() + pause, first)
 }
 
-/// Ticks at once, and then at common moments that are `period` apart: a multiple of 50 ms, or half of
-/// that. Missed ticks are left out.
+/// Ticks immediately, then every `period`, aligned to the shared tick. `period` is a multiple of 50 ms, or 25 ms.
+/// Missed ticks are skipped.
 pub fn aligned_interval(period: Duration) -> Interval {
     let period = if IS_SLOW.load(Ordering::Relaxed) { period.max(SLOW_PERIOD_MIN) } else { period };
     let mut ticks = interval_at(aligned_deadline(Duration::ZERO), period);

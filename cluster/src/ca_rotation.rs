@@ -56,7 +56,7 @@ impl Cluster {
         self.core.transport.keyring()
     }
 
-    /// Asks all members which step of a CA rotation they have stored.
+    /// Queries all members for the CA rotation step that they have stored.
     pub async fn ca_versions(&self) -> CaVersions {
         self.broadcast_ca(CaRequest::Version).await
     }
@@ -93,7 +93,7 @@ impl Core {
     }
 
     async fn request_ca_step(self: &Arc<Self>, step: CaStep, force: bool) -> Result<(), CaError> {
-        // This names all members that are down, even if the coordinator is among them.
+        // Reports all members that are down, even if the coordinator is among them.
         require_all(&self.broadcast_ca(&CaRequest::Version).await, |_| true)?;
         let coordinator = self.members().iter().map(|member| member.node).min();
         let coordinator = coordinator.ok_or(CaError::Waiting(vec![self.node]))?;
@@ -117,6 +117,7 @@ impl Core {
         }
         let identity = self.transport.keyring().identity();
         let next = identity.cas_after(step, self.date_ms())?;
+        // Resend the current set first, so that a member that missed the previous step catches up before the check.
         let versions = self.broadcast_ca(&CaRequest::Install(Box::new(identity.cas()))).await;
         require_all(&versions, |version| version + 1 == next.version)?;
         let members = versions.into_keys().collect();
@@ -126,6 +127,7 @@ impl Core {
             return Err(CaError::Unstarted(unstarted));
         }
         let install = CaRequest::Install(Box::new(next));
+        // Once it is stored here, the step is taken: `replicate` reaches any member that the broadcast misses.
         let version = self.apply_ca_request(install.clone()).await?;
         self.broadcast_ca(&install).await;
         Ok(version)

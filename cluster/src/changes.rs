@@ -12,6 +12,7 @@ impl Cluster {
     pub async fn wait_until(&self, condition: impl Fn() -> bool) {
         let mut applied = self.applied();
         loop {
+            // Marked before the check, so that an entry applied during it still wakes this task.
             applied.mark_unchanged();
             if condition() {
                 return;

@@ -12,9 +12,9 @@ use crate::liveness::BootTime;
 use crate::raft::wall_clock_ms;
 use crate::{beat, limits, propose};
 
-/// How often the leader compares the date with the voters' clocks.
+/// How often the leader compares cluster time with the voters' clocks.
 const STEER_INTERVAL: Duration = Duration::from_millis(250);
-/// The same at a start, while proposals wait for the result.
+/// The interval during startup, while proposals wait for the result.
 const START_INTERVAL: Duration = Duration::from_millis(5);
 
 impl Core {
@@ -23,10 +23,10 @@ impl Core {
         self.clock.date_ms(BootTime::now()).unwrap_or_else(wall_clock_ms)
     }
 
-    /// Reads the clock in a lease request, and returns the stamp for the answer.
+    /// Records the clock reading in a lease request, and returns the timestamp for the response.
     pub fn exchange_clocks(&self, from: NodeNumber, request: &LeaseRequest) -> u64 {
         let now = BootTime::now();
-        // An older release reports only an offset, which is 0 until it has measured one. The wait at a start gives it time.
+        // An older release reports only an offset, which is 0 until measured. The startup wait gives it time to do so.
         let derived = || self.clock.is_synced().then(|| wall_clock_ms().saturating_add_signed(request.offset_ms));
         if let Some(system_ms) = request.system_ms.or_else(derived) {
             self.clock.record_reading(from, system_ms, now);
@@ -37,20 +37,23 @@ impl Core {
     /// Follows the clock of a leader that has granted a lease, which was requested at `sent`.
     pub fn follow_clock(&self, answer: &LeaseResponse, sent: BootTime) {
         let (now, system_ms) = (BootTime::now(), wall_clock_ms());
-        // An older release stamps with its system clock, which counts only if ours agrees.
+        // An older release sends its system time, which is used only if ours agrees.
         let agrees = system_ms.abs_diff(answer.wall_ms) <= limits::CLOCK_OFFSET_MAX_MS.unsigned_abs();
         let stamp_ms = answer.stamp_ms.or(agrees.then_some(answer.wall_ms));
         if let Some(stamp_ms) = stamp_ms.filter(|ms| *ms > 0 && answer.remaining_ms > 0) {
+            // The leader read its clock at some point during the round trip. Rounding up keeps the upper bound valid.
             let round_trip = u64::try_from(now.since(sent).as_millis() + 1).unwrap_or(u64::MAX);
             self.clock.follow(stamp_ms..=stamp_ms.saturating_add(round_trip), system_ms, now);
         }
     }
 }
 
-/// On the leader: keeps the date with the majority of the voters' clocks.
+/// On the leader: steers cluster time towards the majority of the voters' clocks.
 pub async fn steer(core: Arc<Core>) {
     let mut events = core.events.subscribe();
     while !core.stop.is_cancelled() {
+        // A step of an earlier leader may still be unapplied, and the error would then be measured against a stale
+        // offset.
         if core.is_caught_up_leader() && core.can_lead() {
             steer_once(&core).await;
         } else {

@@ -1,8 +1,8 @@
-//! [`Cluster`], the handle to everything in this crate.
+//! [`Cluster`], the crate's public handle.
 //!
-//! It owns its threads: one for agreement and transport, one for the log, one for apply, one for
-//! the death watch. Nothing runs on the caller's runtime, so a busy daemon never delays a heartbeat. The futures returned
-//! here may be awaited anywhere.
+//! It owns its threads: one for Raft and transport, one for the log, one for apply, one for the crash detector. Nothing
+//! runs on the caller's runtime, so a busy daemon never delays a heartbeat. The futures returned here may be awaited on
+//! any runtime.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -50,25 +50,24 @@ pub enum RequestPriority {
     Bulk,
 }
 
-/// The daemon's side of requests between nodes.
+/// The daemon's handler for RPCs between nodes.
 pub trait PeerHandler: Send + Sync + 'static {
-    /// Answers a request of the node `from`; an error is returned to it as a refusal. Runs on the
-    /// cluster's runtime, so it must not block.
+    /// Handles a request from node `from`; an error is returned to it as a rejection. Runs on the cluster's runtime, so
+    /// it must not block.
     fn call(&self, from: NodeNumber, lane: RequestPriority, body: Vec<u8>) -> ServeFuture<'_, Result<Vec<u8>, String>>;
 
     /// Handles a one-way message. Must not block.
     fn message(&self, from: NodeNumber, body: Vec<u8>);
 }
 
-/// A node of the cluster. Cheap to clone; the node ends with [`Cluster::close`] or when
-/// the last clone is dropped.
+/// A cluster node. Cheap to clone; the node shuts down on [`Cluster::close`] or when the last clone is dropped.
 #[derive(Clone)]
 pub struct Cluster {
     pub(crate) core: Arc<Core>,
     owner: Arc<Owner>,
 }
 
-/// The parts that end together with the node.
+/// Resources that are released when the node shuts down.
 struct Owner {
     runtime: Mutex<Option<Runtime>>,
     handle: tokio::runtime::Handle,
@@ -90,23 +89,19 @@ pub(crate) const STORE_DIR: &str = "store";
 pub(crate) const LOCK_FILE: &str = "lock";
 
 impl Cluster {
-    /// Opens the node whose data is in `config.data_dir`, and starts it. Blocks while the store
-    /// is opened and committed entries are applied again, so call it from a thread that may
-    /// block.
-    ///
-    /// [`OpenError`]: each reason has its own variant and code.
+    /// Opens and starts the node in `config.data_dir`. Blocks while the store is opened and committed entries are
+    /// replayed.
     pub fn open(config: ClusterConfig, machine: impl Machine) -> Result<Self, OpenError> {
         Self::open_boxed(config, Box::new(machine))
     }
 
-    /// Has no type parameter, so that agreement is compiled with this crate. Otherwise each program
-    /// that opens a node would compile all of it.
+    /// Not generic, so that Raft is compiled once in this crate rather than in every binary that opens a node.
     fn open_boxed(config: ClusterConfig, machine: Box<dyn Machine>) -> Result<Self, OpenError> {
         let identity = Arc::new(Identity::load(&config.data_dir)?);
         let lock = lock(&config.data_dir)?;
         crate::store::fault::check_marker(&config.data_dir)?;
-        // One entry runs through a dozen short tasks, one after the other. With a second thread,
-        // most of them would wake it, and it would find nothing to do.
+        // An entry passes through a dozen short tasks in sequence. A second worker would be woken by most of them and
+        // find no work.
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .thread_name("cluster")
@@ -140,7 +135,7 @@ impl Cluster {
         Ok(Self { core, owner: Arc::new(owner) })
     }
 
-    /// Notes that this node was told to end. From now on the loss of peers is expected.
+    /// Records that shutdown was requested. From now on, losing peers is expected.
     pub fn begin_shutdown(&self) {
         self.core.peers.is_ending.store(true, Ordering::Relaxed);
     }
@@ -150,8 +145,8 @@ impl Cluster {
         self.core.peers.is_ending.load(Ordering::Relaxed)
     }
 
-    /// Ends the node: stops agreement, closes the port, finishes pending writes and unlocks the
-    /// data directory. Blocks for a few seconds at most.
+    /// Shuts the node down: stops Raft, closes the port, finishes pending writes and unlocks the data directory. Blocks
+    /// for a few seconds at most.
     pub fn close(self) {
         self.core.stop.cancel();
         let raft = self.core.raft.clone();
@@ -165,10 +160,12 @@ impl Cluster {
             tracing::warn!("Raft shutdown timed out");
         }
         let Self { core, owner } = self;
+        // A wipe's compaction can take minutes, and its thread holds the store open.
         core.store.cancel_compaction();
         drop(core);
         let runtime = owner.runtime.lock().take();
         end(runtime, owner.threads.as_deref());
+        // Released last, so that another daemon does not find the store still open.
         owner.lock.lock().take();
     }
 
@@ -176,7 +173,7 @@ impl Cluster {
         self.core.node
     }
 
-    /// The incarnation of this node: the number of its present start.
+    /// This node's incarnation, which increases with each start.
     pub fn incarnation(&self) -> IncarnationNumber {
         self.core.incarnation
     }
@@ -189,7 +186,7 @@ impl Cluster {
         &self.core.identity.name
     }
 
-    /// Committed rows, as of the last applied entry. Those of the machine's private tables may be older.
+    /// Committed rows, as of the last applied entry. The state machine's private tables may lag behind.
     pub fn rows(&self) -> Arc<dyn RowsRead + Send + Sync> {
         Arc::new(StoredRows::new(self.core.store.clone(), self.core.group))
     }
@@ -198,7 +195,7 @@ impl Cluster {
         self.core.outputs.applied.subscribe()
     }
 
-    /// Waits until `index` is applied here; false when the node closes first.
+    /// Waits until `index` is applied locally; false if the node shuts down first.
     pub async fn wait_applied(&self, index: u64) -> bool {
         self.applied().wait_for(|applied| *applied >= index).await.is_ok()
     }
@@ -214,7 +211,7 @@ impl Cluster {
         self.core.date_ms()
     }
 
-    /// The log clock, which steps of the date do not move.
+    /// The log clock, which is unaffected by steps of cluster time.
     pub fn stamp_ms(&self) -> u64 {
         self.core.clock.stamp_ms(BootTime::now())
     }
@@ -225,7 +222,7 @@ impl Cluster {
         Box::new(move || clock.is_synced().then(|| clock.date_ms(BootTime::now()))?)
     }
 
-    /// The present leader, as far as this node knows.
+    /// The current leader, as far as this node knows.
     pub fn leader(&self) -> Option<NodeNumber> {
         self.core.leader()
     }
@@ -235,8 +232,8 @@ impl Cluster {
         self.core.is_caught_up_leader()
     }
 
-    /// True while this node holds the leader's lease, so that it is worth taking on new work. That
-    /// does not allow anything that another node might do in its place: see [`Cluster::can_act`].
+    /// Whether this node holds the leader's lease and so should accept new work. This does not permit actions that
+    /// another node might take over: see [`Cluster::can_act`].
     pub fn lease_valid(&self) -> bool {
         self.core.lease_valid()
     }
@@ -246,18 +243,18 @@ impl Cluster {
         self.core.leases.surrender(verdict, strowger_lease::BootTime::now());
     }
 
-    /// True while this node may act on its own: it holds the leader's lease and that of the voters.
-    /// The latter is short, and may be missing for a moment on a machine that stood still.
+    /// Whether this node may act: it holds both the leader's lease and the heartbeat lease. The latter is short, and
+    /// may lapse briefly after the host has stalled.
     pub fn can_act(&self) -> bool {
         !self.lease_remaining().is_zero()
     }
 
-    /// Rises when this node may have been declared down, before it may act again.
+    /// Increases whenever this node may have been declared down, before it may act again.
     pub fn lease_revalidations(&self) -> u64 {
         self.core.pulses.revalidations() + self.core.leases.lapses()
     }
 
-    /// For how long this node may act on its own if it hears nothing more; zero when it may not.
+    /// How long this node may act without another renewal; zero if it may not act.
     pub fn lease_remaining(&self) -> Duration {
         self.core.lease_remaining()
     }
@@ -267,9 +264,8 @@ impl Cluster {
         self.core.liveness(node)
     }
 
-    /// On the leader: while `begins` is the last value given for `node`, it is granted no lease,
-    /// because a command that declares it down is being proposed. After the call with `true`,
-    /// check once more whether the node is really dead.
+    /// On the leader: denies `node` a lease while a command that declares it down is being proposed. After passing
+    /// `true`, check again that the node is still dead.
     pub fn set_declaring_down(&self, node: NodeNumber, begins: bool) {
         self.core.peers.set_declaring_down(node, begins);
     }
@@ -292,12 +288,12 @@ impl Cluster {
         self.core.fence_reason()
     }
 
-    /// The program of this node.
+    /// The build that this node runs.
     pub fn build(&self) -> &Build {
         &self.core.config.build
     }
 
-    /// Members that were refused for their build, and have not connected with another since.
+    /// Members that were rejected for their build and have not since connected with a different one.
     pub fn incompatible_nodes(&self) -> Vec<(NodeNumber, Build)> {
         let refused = self.core.transport.incompatible().into_iter();
         refused
@@ -306,8 +302,7 @@ impl Cluster {
             .collect()
     }
 
-    /// Members that came back with data older than what they had acknowledged, as far as this
-    /// node has seen. They are fenced off.
+    /// Members that this node has seen return without data they had acknowledged. They are fenced.
     pub fn amnesiac_nodes(&self) -> Vec<NodeNumber> {
         self.core.peers_with_lost_data.lock().iter().copied().collect()
     }
@@ -318,7 +313,7 @@ impl Cluster {
         let core = &self.core;
         let members: BTreeSet<NodeNumber> = core.members().iter().map(|member| member.node).collect();
         let found = admission::pending_joins(&core.store, core.group, core.date_ms(), &members);
-        // A store that cannot be read is reported by those who need its rows.
+        // Other readers report store errors.
         found.unwrap_or_default()
     }
 
@@ -336,17 +331,16 @@ impl Cluster {
         self.core.members()
     }
 
-    /// The machine's state hash with its log index; `None` when the node closes.
+    /// The state machine's hash with its log index; `None` during shutdown.
     pub async fn state_hash(&self) -> Option<(u64, [u8; 16])> {
         self.core.applier.state_hash().await
     }
 
-    /// Makes a one-time token that lets one node join within `ttl`, under the number `node` or
-    /// the next free one.
+    /// Creates a single-use token that lets one node join within `ttl`, as `node` or with the next free number.
     ///
     /// # Errors
-    /// [`MemberError::NoQuorum`], or [`MemberError::Refused`] when the number is taken or
-    /// too many tokens are open.
+    /// [`MemberError::NoQuorum`], or [`MemberError::Refused`] if the number is in use or too many tokens are
+    /// outstanding.
     pub async fn invite(&self, node: Option<NodeNumber>, ttl: Duration) -> Result<JoinToken, MemberError> {
         let core = self.core.clone();
         self.run(async move {
@@ -368,19 +362,19 @@ impl Cluster {
         .unwrap_or(Err(MemberError::NoQuorum))
     }
 
-    /// Removes `node` from the cluster for good.
+    /// Permanently removes `node` from the cluster.
     pub async fn remove(&self, node: NodeNumber) -> Result<(), MemberError> {
         let core = self.core.clone();
         let removed = self.run(async move { core.remove(node).await }).await;
         removed.unwrap_or(Err(MemberError::NoQuorum))
     }
 
-    /// On the leader: the best voter to take over, among those that `fits` accepts.
+    /// On the leader: the best leadership transfer target among the eligible voters.
     pub fn successor(&self, fits: impl Fn(NodeNumber) -> bool) -> Option<NodeNumber> {
         core::eligible_successor(&self.core, fits)
     }
 
-    /// Hands leadership to `node`; nothing happens when this node does not lead.
+    /// Transfers leadership to `node`; a no-op unless this node is the leader.
     pub async fn transfer_leader(&self, node: NodeNumber) {
         let raft = self.core.raft.clone();
         self.run(async move {
@@ -402,10 +396,10 @@ impl Cluster {
         .await;
     }
 
-    /// Makes everything that was deleted up to the log entry `upto` leave the disk of this node:
-    /// old versions of rows noted with [`wipe_later`](strowger_port::Rows::wipe_later), all
-    /// of the contact centre's state, and the log. Takes seconds to minutes. Returns false when it
-    /// must be tried again later: a node or a backup still reads what is to go. One call at a time.
+    /// Physically erases from this node's disk everything deleted up to log index `upto`: old versions of rows marked
+    /// with [`wipe_later`](strowger_port::Rows::wipe_later), old contact centre state, and the log. Takes seconds to
+    /// minutes. Returns false if it must be retried because a node or a backup is still reading that data. Must not be
+    /// called concurrently.
     pub async fn wipe(&self, upto: u64) -> Result<bool, StoreError> {
         let core = self.core.clone();
         let wiped = self.run(async move {
@@ -418,13 +412,12 @@ impl Cluster {
         wiped.await.unwrap_or(Err(StoreError::Closed))
     }
 
-    /// The log entry up to which nothing deleted is left on this node's disk.
+    /// The log index up to which deleted data has been erased from this node's disk.
     pub fn wiped_index(&self) -> u64 {
         self.core.wiped.load(Ordering::Relaxed)
     }
 
-    /// True when rows that are to leave the disk were deleted after the last wipe. Reads the
-    /// store, so call it from a thread that may block.
+    /// Whether rows have been marked for erasure since the last wipe. Blocks on the store.
     pub fn has_pending_wipe(&self) -> Result<bool, StoreError> {
         wipe::has_pending_wipe(&self.core.store)
     }
@@ -433,7 +426,7 @@ impl Cluster {
         self.core.handler.store(Some(Arc::new(handler)));
     }
 
-    /// Sends a request to the daemon of `node`. If that is this node, its own handler answers.
+    /// Sends a request to the daemon of `node`, or to the local handler if that is this node.
     ///
     /// # Errors
     /// [`CallError`]; after [`CallError::Timeout`] the peer may have acted.
@@ -504,7 +497,7 @@ pub(crate) fn lock(data_dir: &Path) -> Result<File, OpenError> {
     }
 }
 
-/// Ends a runtime, then the threads that hold the store. The store is closed when this returns.
+/// Shuts down the runtime, then joins the threads that hold the store, which closes it.
 fn end(runtime: Option<Runtime>, threads: Option<&Threads>) {
     if let Some(runtime) = runtime {
         // Use a separate thread, because the caller may be inside a runtime.
@@ -525,19 +518,19 @@ async fn start(
 ) -> Result<Arc<Core>, OpenError> {
     let group = GroupId::FIRST;
     let settings = raft::settings(&config).map_err(OpenError::Agreement)?;
-    // Bind both halves of the port first: a node that cannot be reached must not touch its data.
+    // Bind TCP and UDP first: an unreachable node must not touch its data.
     let listener = death::bind(config.listen)?;
     let transport = Transport::bind(identity.clone(), config.listen, config.moved.clone(), stop.clone())?;
     let store_dir = config.data_dir.join(STORE_DIR);
     let incarnations = identity::incarnations(&config.data_dir)?;
+    // Opening would create an empty store, and the node would then rejoin without its votes and entries.
     if incarnations > 0 && !store_dir.join("CURRENT").exists() {
         return Err(OpenError::Outdated { store: 0, incarnations });
     }
     let store = Store::open_with(&store_dir, config.store_files_max).map_err(unopened)?;
     threads.get_or_init(|| store.threads().clone());
     store.error_latch().data_dir.get_or_init(|| config.data_dir.clone());
-    // Compare before a new incarnation is counted: otherwise an old store would catch up by being
-    // started often enough.
+    // Compare before incrementing the incarnation: otherwise a stale store would catch up after enough restarts.
     let seen = store.incarnations()?;
     if seen < incarnations {
         return Err(OpenError::Outdated { store: seen, incarnations });
@@ -545,6 +538,8 @@ async fn start(
     if let Some(forgot) = amnesia::stored_fence(&store)? {
         return Err(OpenError::FencedOff(forgot));
     }
+    // The store is updated first. After a crash in between it is ahead of the identity's count, which is not mistaken
+    // for a rollback.
     let incarnation = store.next_incarnation()?;
     identity::record_incarnation(&config.data_dir, incarnation)?;
     let syncs = Arc::new(AtomicU64::new(0));
@@ -566,12 +561,12 @@ async fn start(
     };
     let raft = Raft::new(identity.node, settings, network, log.clone(), applier.clone())
         .await
-        // The library applies committed entries immediately, so this may fail here.
+        // openraft applies committed entries during startup, so an apply error can surface here.
         .map_err(|error| match outputs.beyond.get() {
             Some(level) => OpenError::FencedOff(FenceReason::TooOld(*level)),
             None => OpenError::Agreement(error.to_string()),
         })?;
-    // From here on this node acknowledges entries that the copy of an unfinished repair lacks.
+    // From here on this node acknowledges entries that an unfinished repair's copy lacks.
     crate::repair::discard(&config.data_dir)?;
     let (events, _) = broadcast::channel(limits::EVENTS_QUEUED_MAX);
     let core = Arc::new(Core {
@@ -622,7 +617,7 @@ async fn start(
     Ok(core)
 }
 
-/// A disk error may be temporary, so it gets its own variant; all others are errors of the store.
+/// Maps a store open error. Disk errors may be transient, so they get their own variant.
 fn unopened(error: StoreError) -> OpenError {
     if error.is_io() {
         return OpenError::FencedOff(FenceReason::Disk(error.to_string()));
@@ -630,8 +625,7 @@ fn unopened(error: StoreError) -> OpenError {
     error.into()
 }
 
-/// A snapshot installation that cannot be resumed has its own error; all others are errors of the
-/// store.
+/// Maps an apply thread startup error, singling out a snapshot installation that cannot be resumed.
 fn unrepairable(error: StoreError) -> OpenError {
     match error {
         StoreError::File { path, source } if path.ends_with(crate::raft::snapshot::STAGED_FILE) => {
@@ -642,7 +636,7 @@ fn unrepairable(error: StoreError) -> OpenError {
     }
 }
 
-/// On the first node of a new cluster: writes the first membership, once.
+/// On the first node of a new cluster: writes the initial membership, once.
 async fn found(core: &Arc<Core>) -> Result<(), OpenError> {
     let failed = |error: &dyn std::fmt::Display| OpenError::Agreement(error.to_string());
     if !core.identity.founder || core.raft.is_initialized().await.map_err(|e| failed(&e))? {

@@ -1,15 +1,15 @@
-//! How long commands take to be committed, counted by classes.
+//! A histogram of commit latency.
 //!
-//! They are counted at the node that proposes, so the way to the leader and repeated attempts are
-//! part of them: a phone waits for just this time before it gets an answer.
+//! It is measured on the proposing node, so it includes forwarding to the leader and retries: this is the delay before
+//! a phone gets its response.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// Longest time of each class but the last, in milliseconds.
+/// Upper bound of each bucket but the last, in milliseconds.
 pub const BOUNDS_MS: [u64; 10] = [2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000];
 
-/// Times of commits since the start of the node.
+/// Commit latencies since the node started.
 #[derive(Debug, Default)]
 pub struct CommitHistogram {
     classes: [AtomicU64; BOUNDS_MS.len() + 1],
@@ -18,9 +18,9 @@ pub struct CommitHistogram {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CommitStats {
-    /// Commits by class of their time; the last class has no limit.
+    /// Commits per latency bucket; the last bucket is unbounded.
     pub classes: [u64; BOUNDS_MS.len() + 1],
-    /// Sum of all times, in microseconds.
+    /// Sum of all latencies, in microseconds.
     pub sum_us: u64,
 }
 

@@ -31,6 +31,7 @@ impl Build {
     }
 
     fn fingerprint_of(&self, level: u32) -> Option<&str> {
+        // A build that has a higher level has sealed this one, so it has no fingerprint for it.
         self.fingerprint.as_deref().filter(|_| level == self.level)
     }
 }
@@ -42,8 +43,8 @@ impl fmt::Display for Build {
 }
 
 impl Core {
-    /// Why this starting node has to exit: an incompatible build is in service, or too few of the other `voters` are
-    /// left for the `needed` that make a majority with it. A node that is already running never yields.
+    /// Why this starting node has to exit: an incompatible build is in service, or fewer than `needed` of the other
+    /// `voters` are compatible. A node that is already running never exits for this reason.
     pub fn build_conflict(&self, voters: &BTreeSet<NodeNumber>, needed: usize) -> Option<FenceReason> {
         let refused = self.transport.incompatible();
         let remaining = voters.iter().filter(|node| !refused.contains_key(node));

@@ -1,7 +1,7 @@
-//! Settings of a cluster node at its start.
+//! Startup configuration of a cluster node.
 //!
-//! The node's identity is not among them. It is in the data directory, where
-//! [`crate::identity::init`] or [`crate::identity::join`] wrote it once.
+//! The node's identity is not part of it: [`crate::identity::init`] or [`crate::identity::join`] stores that in the
+//! data directory.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -18,17 +18,17 @@ pub struct Timing {
     pub election_min: Duration,
     /// Longest election timeout; also a follower's lease for its leader.
     pub election_max: Duration,
-    /// Time between two heartbeats of the leader; a multiple of the 50 ms of [`crate::beat`].
+    /// The leader's heartbeat interval; a multiple of the 50 ms tick of [`crate::ticker`].
     pub heartbeat: Duration,
     /// How long a lease lasts, counted from the quorum confirmation that it is based on. It may exceed
     /// [`crate::limits::LEASE_MAX`] only if every node has the same timing.
     pub lease: Duration,
-    /// Multiplies the time for which heartbeats may be missing. It must be the same on every node.
+    /// Multiplies the heartbeat timeouts. Must be the same on every node.
     pub silence_factor: u32,
 }
 
 impl Timing {
-    /// For machines that give the daemon enough processor time: 300/600/100 ms, leases of 500 ms.
+    /// For hosts with enough CPU: 300/600/100 ms, leases of 500 ms.
     pub const NORMAL: Self = Self {
         election_min: Duration::from_millis(300),
         election_max: Duration::from_millis(600),
@@ -37,9 +37,8 @@ impl Timing {
         silence_factor: 1,
     };
 
-    /// For machines with few processors: 500/1000/150 ms, leases of 1,000 ms. There a living node
-    /// can easily wait half a second for its processor, and if it were declared dead, it would
-    /// lose its calls.
+    /// For hosts with few cores: 500/1000/150 ms, leases of 1,000 ms. There a healthy node can be starved of CPU for
+    /// half a second, and would lose its calls if it were declared dead.
     pub const STARVED: Self = Self {
         election_min: Duration::from_millis(500),
         election_max: Duration::from_millis(1_000),
@@ -48,7 +47,7 @@ impl Timing {
         silence_factor: 1,
     };
 
-    /// For test clusters that share two cores with many others. A killed node is still replaced at once.
+    /// For test clusters that share two cores with many others. A killed node still fails over immediately.
     pub const STRETCHED: Self = Self {
         election_min: Duration::from_millis(1_000),
         election_max: Duration::from_millis(2_000),
@@ -60,36 +59,35 @@ impl Timing {
 
 #[derive(Clone, Debug)]
 pub struct ClusterConfig {
-    /// The program of this node. Peers with an incompatible one are refused.
+    /// This node's build. Peers with an incompatible one are rejected.
     pub build: Build,
-    /// Folder of identity and rows. Only one daemon may use it at a time.
+    /// Holds the identity and the store. Only one daemon may use it at a time.
     pub data_dir: PathBuf,
-    /// Address of the cluster port: QUIC (UDP) and the death watch (TCP).
+    /// Address of the cluster port: QUIC (UDP) and the crash detector (TCP).
     pub listen: SocketAddr,
     /// The address other nodes dial; may change from one start to the next.
     pub advertise: SocketAddr,
-    /// New addresses of machines, by the old ones. Needed when all machines moved while no node
-    /// ran: each then knows only where the others were.
+    /// Maps old host addresses to new ones. Needed when all hosts were renumbered while no node was running, since each
+    /// then knows only its peers' old addresses.
     pub moved: BTreeMap<IpAddr, IpAddr>,
     pub timing: Timing,
-    /// How long the leader waits for further proposals before it writes an entry. With zero an
-    /// entry starts at once, and later proposals gather while it is being written.
+    /// How long the leader waits for more proposals before it writes an entry. With zero, an entry starts immediately
+    /// and later proposals accumulate while it is being written.
     pub linger: Duration,
     /// After this many applied entries a snapshot is taken, and the log before it can be purged.
     pub snapshot_every: u64,
-    /// Entries kept before a snapshot, for followers that are only a little behind.
+    /// Entries retained before a snapshot, for followers that are only slightly behind.
     pub log_kept: u64,
-    /// Most files that the store keeps open for reading.
+    /// Maximum number of files that the store keeps open for reading.
     pub store_files_max: i32,
-    /// True if learners that have caught up become voters by themselves.
+    /// Whether learners that have caught up are promoted to voters automatically.
     pub promote: bool,
-    /// True for commands that only the node which proposes them has to act on at once. The others
-    /// may learn of their commit up to [`crate::limits::NEWS_LATE_BUSY`] later, and then apply several entries
-    /// together.
+    /// Matches commands that only the proposing node has to act on immediately. Other nodes may be notified of their
+    /// commit up to [`crate::limits::COMMIT_NOTIFY_DELAY_BUSY`] later, and then apply several entries in one batch.
     pub is_own_affair: fn(&[u8]) -> bool,
     /// Encodes a clock step as a command, for a state machine that can step.
     pub encode_step: fn(ClockStep) -> Vec<u8>,
-    /// The tables in the [change journal](crate::journal), apart from the machine's private ones.
+    /// The tables in the [change journal](crate::journal); the state machine's private tables are always excluded.
     pub journal_tables: Vec<Table>,
 }
 

@@ -1,8 +1,8 @@
-//! A copy of all replicated rows at one log entry, made while the node keeps running.
+//! An online copy of all replicated rows as of one log entry.
 //!
-//! The rows are sent in the same chunks as a snapshot, and [`RowsFile`] stores them in the same
-//! format as a received snapshot. Vote, log and other data of a single node are left out, so that
-//! a copy can never be mistaken for the data of a node.
+//! The rows are sent in the same chunks as a snapshot, and [`RowsFile`] stores them in the same format as a received
+//! snapshot. The vote, the log and other node-local data are omitted, so that a copy can never be mistaken for a node's
+//! data.
 
 use std::fs::File;
 use std::io;
@@ -28,8 +28,7 @@ pub struct CopyPosition {
     pub index: u64,
 }
 
-/// The rows at one entry, read piece by piece. The store keeps the old versions of these rows
-/// until this is dropped.
+/// The rows as of one entry, read in chunks. The store retains their old versions until this is dropped.
 pub struct RowsCopy {
     taken: CopyPosition,
     pin: PinnedView,
@@ -58,10 +57,10 @@ impl RowsCopy {
         self.taken
     }
 
-    /// The next rows; `None` at the end.
+    /// The next chunk; `None` at the end.
     ///
     /// # Errors
-    /// [`StoreError`] when a row is damaged; the copy is then useless.
+    /// [`StoreError`] if a row is corrupt; the copy is then unusable.
     pub async fn next(&mut self) -> Result<Option<CopiedRows>, StoreError> {
         Ok(self.pin.next().await?.map(CopiedRows))
     }
@@ -77,7 +76,7 @@ impl CopiedRows {
         encode(&self.0)
     }
 
-    /// The values of those that are of this table.
+    /// The values of the rows that belong to `table`.
     pub fn values(&self, table: Table) -> impl Iterator<Item = &[u8]> {
         let is_here = self.0.family == keys::family_of(table);
         let rows = self.0.rows.iter().filter(move |_| is_here);
@@ -98,7 +97,7 @@ impl CopiedRows {
 pub struct RowsFile(SnapshotWriter);
 
 impl RowsFile {
-    /// Starts a file at `path`, which must not exist.
+    /// Creates a file at `path`, which must not exist.
     pub fn create(path: &Path) -> io::Result<Self> {
         let file = File::create_new(path)?;
         Ok(Self(SnapshotWriter::from_file(path.to_owned(), file)))
@@ -109,16 +108,16 @@ impl RowsFile {
         self.0.add(encoded)
     }
 
-    /// Ends the file and syncs it.
+    /// Finishes and syncs the file.
     pub fn finish(self) -> io::Result<()> {
         self.0.finish().map(drop)
     }
 
-    /// Gives every row of the machine in the file at `path` to `each`, in the order of the
-    /// families and their keys. Rows of tables that this version does not know are left out.
+    /// Calls `visit` for every state machine row in the file at `path`, ordered by column family and key. Skips tables
+    /// that this version does not know.
     ///
     /// # Errors
-    /// The system's error, or `InvalidData` when the file is damaged. `each` may then have had some of its rows.
+    /// An I/O error, or `InvalidData` if the file is corrupt. `visit` may already have received some rows.
     pub fn read(path: &Path, mut each: impl FnMut(Table, &[u8], &[u8])) -> io::Result<()> {
         Self::any(path, |table, key, value| {
             each(table, key, value);
@@ -127,7 +126,7 @@ impl RowsFile {
         .map(drop)
     }
 
-    /// Gives rows to `each`, as [`RowsFile::read`] does, until it returns `true`. False if it never does.
+    /// Whether any row, visited as in [`RowsFile::read`], satisfies `predicate`.
     pub fn any(path: &Path, mut each: impl FnMut(Table, &[u8], &[u8]) -> bool) -> io::Result<bool> {
         let mut staged = SnapshotReader::open(path)?;
         while let Some(chunk) = staged.next()? {
@@ -143,10 +142,10 @@ impl RowsFile {
         Ok(false)
     }
 
-    /// The chunks of the file at `path`, not decoded. Stop at the first error.
+    /// The undecoded chunks of the file at `path`. Callers must stop at the first error.
     ///
     /// # Errors
-    /// The system's error, or `InvalidData` when the file is damaged.
+    /// An I/O error, or `InvalidData` if the file is corrupt.
     pub fn encoded_chunks(path: &Path) -> io::Result<impl Iterator<Item = io::Result<Vec<u8>>> + use<>> {
         let mut staged = SnapshotReader::open(path)?;
         Ok(std::iter::from_fn(move || staged.next_encoded().transpose()).fuse())
@@ -168,7 +167,7 @@ pub struct RowsWriter {
 }
 
 impl RowsWriter {
-    /// Starts a file at `path`, which must not exist.
+    /// Creates a file at `path`, which must not exist.
     pub fn create(path: &Path) -> io::Result<Self> {
         Ok(Self {
             file: RowsFile::create(path)?,
@@ -188,7 +187,7 @@ impl RowsWriter {
         Ok(())
     }
 
-    /// Ends the file and syncs it.
+    /// Finishes and syncs the file.
     pub fn finish(mut self) -> io::Result<()> {
         self.flush()?;
         self.file.finish()

@@ -37,7 +37,6 @@ use crate::store::keys::GroupId;
 use crate::transport::Transport;
 use crate::transport::wire::StreamKind;
 
-/// Shared by the tasks of one node.
 pub struct Core {
     pub config: ClusterConfig,
     /// As loaded at startup. The current CAs are in the transport's keyring.
@@ -58,12 +57,12 @@ pub struct Core {
     pub peers: Arc<Peers>,
     pub leases: Leases,
     pub pulses: Arc<HeartbeatTracker>,
-    /// Runs the tasks of the death watch.
+    /// The crash detector's runtime.
     pub watch: tokio::runtime::Handle,
     pub clock: Arc<ClusterClock>,
     pub events: broadcast::Sender<ClusterEvent>,
     pub handler: ArcSwapOption<Arc<dyn PeerHandler>>,
-    /// Proposals wait here until they go into an entry or to the leader.
+    /// Proposals waiting to be appended or forwarded to the leader.
     pub intake: ProposalQueue,
     pub sequence: AtomicU64,
     pub commits: CommitHistogram,
@@ -73,7 +72,7 @@ pub struct Core {
     pub(crate) repairs: crate::repair::source::Sessions,
     /// When the last scrub completed, in ms since 1970 UTC.
     pub scrubbed_ms: Mutex<Option<u64>>,
-    /// The disk has not answered for a long time, so this node's knowledge is out of date.
+    /// Disk I/O has stalled, so this node's state is out of date.
     pub stalled: AtomicBool,
     /// Distinguishes this process from any other with the same incarnation number.
     pub process: u64,
@@ -96,13 +95,12 @@ pub struct Core {
 }
 
 impl Core {
-    /// Waits for the next tick of a periodic task; false when the node stops or is fenced
-    /// off, which ends such a task.
+    /// Waits for the next tick of a periodic task; false once the node stops or is fenced.
     pub(crate) async fn next_tick(&self, pause: &mut tokio::time::Interval) -> bool {
         self.next_tick_even_if_fenced(pause).await && self.fenced_off.lock().is_none()
     }
 
-    /// The same for a task that ends only when the node stops.
+    /// Like [`Self::next_tick`], but false only once the node stops.
     pub(crate) async fn next_tick_even_if_fenced(&self, pause: &mut tokio::time::Interval) -> bool {
         tokio::select! {
             () = self.stop.cancelled() => false,
@@ -110,8 +108,7 @@ impl Core {
         }
     }
 
-    /// Waits for the next event of the cluster, or until the node stops. If no event comes, this
-    /// ends all the same after [`limits::EVENT_AWAITED`].
+    /// Waits for the next cluster event or for shutdown, for at most [`limits::EVENT_TIMEOUT`].
     pub(crate) async fn next_event(&self, events: &mut broadcast::Receiver<ClusterEvent>) {
         tokio::select! {
             () = self.stop.cancelled() => {}
@@ -120,12 +117,12 @@ impl Core {
         }
     }
 
-    /// The present leader, as far as this node knows.
+    /// The current leader, as far as this node knows.
     pub fn leader(&self) -> Option<NodeNumber> {
         self.raft.metrics().borrow_watched().current_leader
     }
 
-    /// The allowance for distant peers in an election's timeouts.
+    /// The RTT added to election timeouts to allow for distant peers.
     pub fn round_trip(&self) -> Duration {
         let worst = self.transport.worst_rtt();
         worst.unwrap_or_default().min(limits::ELECTION_RTT_MAX)
@@ -151,11 +148,12 @@ impl Core {
     /// True while this node holds the leader's lease.
     pub fn lease_valid(&self) -> bool {
         !self.store.error_latch().fenced.is_cancelled()
+            // A node with a stalled disk applies nothing, so it could miss its own `NodeDown`.
             && !self.stalled.load(Ordering::Relaxed)
             && (self.leases.is_valid(BootTime::now()) || self.leads_alone())
     }
 
-    /// For how long this node may act on its own if it hears nothing more; zero when it may not.
+    /// How long this node may act without another renewal; zero if it may not act.
     pub fn lease_remaining(&self) -> Duration {
         let of_leader = if !self.lease_valid() {
             Duration::ZERO
@@ -180,17 +178,18 @@ impl Core {
         let mut configs = metrics.membership_config.membership().get_joint_config().iter();
         metrics.current_leader == Some(self.node)
             && configs.len() > 0
+            // During joint consensus, a quorum is needed in both voter sets.
             && configs.all(|voters| voters.iter().eq([&self.node]))
     }
 
-    /// Confirms a leader that is the only voter: no acknowledgement from others would come.
+    /// A single-voter leader confirms itself, since no acknowledgement will arrive.
     fn confirm_alone(&self, now: BootTime) {
         if self.leads_alone() {
             self.leases.confirm(now);
         }
     }
 
-    /// Why this node is fenced. A store fault counts at once, before Raft has been stopped.
+    /// Why this node is fenced. A store error takes effect immediately, before Raft has been stopped.
     pub fn fence_reason(&self) -> Option<FenceReason> {
         let why = self.fenced_off.lock().clone();
         why.or_else(|| self.store.error_latch().fence_reason())
@@ -207,6 +206,7 @@ impl Core {
         }
         self.store.error_latch().fenced.cancel();
         if matches!(why, FenceReason::StateDiffers { .. }) {
+            // The diverged rows have valid checksums, so only the marker keeps the node from restarting on them.
             self.store.error_latch().persist(&why);
         }
         tracing::error!(%why, "node is self-fencing");
@@ -258,6 +258,7 @@ impl Core {
         });
         let remaining = heard.unwrap_or_default();
         LeaseResponse {
+            // Truncation is the safe direction: the node's lease must not outlast the one recorded here.
             remaining_ms: u64::try_from(remaining.as_millis()).unwrap_or(0),
             lease_ms: u64::try_from(self.leases.length().as_millis()).unwrap_or(0),
             wall_ms: wall_clock_ms(),
@@ -269,19 +270,18 @@ impl Core {
         let mut metrics = self.raft.server_metrics();
         while metrics.borrow_and_update().current_leader == Some(leader) {
             if metrics.changed().await.is_err() {
-                // Raft has ended here, so no change can be seen any more.
+                // Raft has stopped, so the leader can no longer change.
                 return std::future::pending().await;
             }
         }
     }
 
-    /// After a time without a lease, waits until this node has applied everything that the leader
-    /// had in its log when it granted the first new lease. Returns false when that takes too
-    /// long; the wait then continues with the next grant.
+    /// After a lease lapse, waits until this node has applied everything that was in the leader's log at the first new
+    /// grant. Returns false on timeout; the wait then resumes with the next grant.
     async fn catches_up(&self, gap: &mut Option<Gap>, granted: Granted) -> bool {
         let patience = self.leases.length() / 2;
-        // If this answer came before the previous lease ended, the leader never saw a gap. The
-        // log index fetched from the leader earlier is still valid.
+        // If this response arrived before the previous lease expired, the leader saw no gap, and the log index fetched
+        // earlier is still valid.
         let unbroken = |gap: &Gap| gap.leader == granted.leader && granted.answered <= gap.until;
         let end = match gap.take_if(|gap| unbroken(gap)) {
             Some(gap) => gap.end,
@@ -312,28 +312,27 @@ struct Granted {
     remaining: Duration,
 }
 
-/// State of a node that was without a lease: the leader grants leases again, but the node has not
-/// caught up with the log yet.
+/// Catch-up state after a lease lapse: the leader grants leases again, but this node has not yet applied its log.
 struct Gap {
     /// The leader that has granted leases since then.
     leader: NodeNumber,
     /// The log index that must be applied before this node acts again.
     end: u64,
-    /// End of the last lease granted.
+    /// Expiry of the last lease granted.
     until: BootTime,
 }
 
-/// Asks the leader for leases and compares clocks with it. A node that is fenced off does not ask
-/// any more, so its lease runs out and it can be declared down. A node that had lost its lease
-/// acts again only when it has applied all decisions made meanwhile; one of them may have
-/// declared it down.
+/// Renews the lease with the leader and compares clocks with it. A fenced node stops renewing, so its lease expires and
+/// it can be declared down. After a lapse, a node acts again only once it has applied all entries committed meanwhile,
+/// since one of them may have declared it down.
 pub async fn renew_leases(core: Arc<Core>) {
     let mut gap = None;
     let mut check: Option<tokio::task::JoinHandle<()>> = None;
     let mut pause = beat::aligned_interval(limits::LEASE_RENEWAL);
-    // The leader that has granted a long lease at the last turn.
+    // The leader of the previous tick's renewal, if this tick's may be skipped.
     let mut ample = None;
     while core.next_tick(&mut pause).await {
+        // Let the lease expire, so that the other nodes can take over from a node whose disk has stalled.
         if core.stalled.load(Ordering::Relaxed) {
             continue;
         }
@@ -351,7 +350,7 @@ pub async fn renew_leases(core: Arc<Core>) {
             core.transport.rpc::<_, LeaseResponse>(leader, StreamKind::Lease, &request, core.leases.length() / 2);
         let answer = tokio::select! {
             answer = asked => answer,
-            // A new leader should receive our request soon.
+            // Abandon the request, so that the new leader gets one promptly.
             () = core.wait_leader_change(leader) => continue,
         };
         let Ok(answer) = answer else { continue };
@@ -364,14 +363,18 @@ pub async fn renew_leases(core: Arc<Core>) {
         let remaining = Duration::from_millis(answer.remaining_ms);
         let regains = !remaining.is_zero() && core.leases.record_lapse(answered);
         let granted = Granted { leader, sent, answered, remaining };
+        // After a lapse, the log may hold this node's `NodeDown`, so the grant counts only once that log is applied.
         if !regains || core.catches_up(&mut gap, granted).await {
             core.leases.on_granted(sent, remaining, offset);
         }
         let length = Duration::from_millis(answer.lease_ms);
         core.leases.observe_length(length);
+        // A revalidation starts only with a grant, so no renewal is skipped while one is needed.
         ample = (!core.needs_revalidation()).then_some(leader);
         let is_checking = check.as_ref().is_some_and(|check| !check.is_finished());
         if !remaining.is_zero() && !is_checking && core.needs_revalidation() {
+            // The leader's lease runs for `length` from its last quorum confirmation, so this is a lower bound on that
+            // time, on our clock.
             let confirmed = sent.plus(remaining).minus(length);
             let checking = silence::revalidate(core.clone(), leader, confirmed);
             check = Some(task::spawn(checking));
@@ -434,7 +437,7 @@ pub async fn follow_raft(core: Arc<Core>, watcher: Watcher) {
     }
 }
 
-/// Keeps one death watch for each other member.
+/// Runs one crash detector task for each other member.
 fn watch_members(
     core: &Arc<Core>,
     members: &StoredMembership,
@@ -461,7 +464,7 @@ fn watch_members(
     }
 }
 
-/// On the leader: finds members whose lease has certainly run out, and clocks that are wrong.
+/// On the leader: detects expired leases and clock skew.
 pub async fn check_leases_and_clocks(core: Arc<Core>) {
     let mut pause = beat::aligned_interval(limits::LEASE_MARGIN);
     let mut events = core.events.subscribe();
@@ -472,7 +475,7 @@ pub async fn check_leases_and_clocks(core: Arc<Core>) {
             core.peers.clear_lease_verdicts();
             // The new leader watches the clocks now.
             alarmed.clear();
-            // Every change of the leader is an event. Until then there is nothing to judge here.
+            // Every leader change emits an event, and there is nothing to check until then.
             core.next_event(&mut events).await;
             continue;
         }
@@ -480,6 +483,7 @@ pub async fn check_leases_and_clocks(core: Arc<Core>) {
         core.confirm_alone(now);
         core.revalidate_as_leader();
         succession::poll_voters(&core).await;
+        // Read again, because the poll may have taken a round trip.
         let now = BootTime::now();
         for member in core.members() {
             if member.node != core.node && core.leases.has_expired(member.node, now) {
@@ -504,7 +508,7 @@ pub async fn check_leases_and_clocks(core: Arc<Core>) {
     }
 }
 
-/// The live voter with the most complete log that `fits` and whose clock is right.
+/// The eligible live voter with the most complete log and no clock skew.
 pub fn eligible_successor(core: &Core, fits: impl Fn(NodeNumber) -> bool) -> Option<NodeNumber> {
     let off: BTreeSet<NodeNumber> = core
         .leases
@@ -524,8 +528,8 @@ async fn step_down(core: &Core) {
     }
 }
 
-/// Gives up lease and leadership while the disk does not answer. A node whose writes hang applies
-/// nothing, but a leader could go on sending heartbeats, which need no disk.
+/// Gives up the lease and leadership while disk I/O is stalled. A node whose writes hang applies nothing, but as leader
+/// it would keep sending heartbeats, which need no disk.
 pub async fn watch_disk_stalls(core: Arc<Core>) {
     let mut pause = beat::aligned_interval(limits::DISK_LOOK);
     while core.next_tick_even_if_fenced(&mut pause).await {
@@ -538,6 +542,7 @@ pub async fn watch_disk_stalls(core: Arc<Core>) {
         } else {
             tracing::info!("disk I/O recovered");
         }
+        // Without heartbeats from a stalled leader, the followers time out and elect another.
         core.raft.runtime_config().heartbeat(!stalled);
     }
 }

@@ -18,7 +18,7 @@ pub enum StoreError {
         /// The key, in hexadecimal.
         key: String,
     },
-    /// A stored value matches its checksum but is not of this version.
+    /// A stored value matches its checksum but has an unknown format.
     #[error("cannot decode {what}: {why}")]
     Format {
         /// Name of the value.
@@ -30,7 +30,7 @@ pub enum StoreError {
     Engine(#[from] rocksdb::Error),
     #[error("{path}: {source}")]
     File { path: PathBuf, source: std::io::Error },
-    /// The rows or a committed entry have a feature level that this program does not support.
+    /// The rows or a committed entry need a feature level that this build does not support.
     #[error("unsupported feature level {0}")]
     Beyond(u32),
     #[error("the store is closed")]
@@ -49,7 +49,7 @@ impl StoreError {
             || matches!(self, Self::Engine(error) if error.kind() == rocksdb::ErrorKind::Corruption)
     }
 
-    /// True when the system refused a file operation. The stored data may still be sound.
+    /// Whether a file operation failed. The stored data may still be intact.
     pub fn is_io(&self) -> bool {
         match self {
             Self::Engine(error) => error.kind() == rocksdb::ErrorKind::IOError,
@@ -66,7 +66,7 @@ pub enum IdentityError {
     Missing(PathBuf),
     #[error("SW0411: {0} already contains a node identity")]
     Exists(PathBuf),
-    /// A file of the identity cannot be read or written.
+    /// An identity file cannot be read or written.
     #[error("{path}: {source}")]
     File { path: PathBuf, source: std::io::Error },
     #[error("SW0412: identity file {path} is corrupt: {why}")]
@@ -76,7 +76,7 @@ pub enum IdentityError {
     Postcard(PathBuf),
     #[error("cannot generate a certificate: {0}")]
     Certificate(String),
-    /// A name or number is outside what certificates carry.
+    /// A name or number is out of range for a certificate.
     #[error("{0}")]
     Invalid(String),
 }
@@ -84,18 +84,18 @@ pub enum IdentityError {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum OpenError {
-    /// Another daemon runs on the same data.
+    /// Another daemon is using the data directory.
     #[error("SW0420: {0} is locked by another daemon")]
     Locked(PathBuf),
     #[error(transparent)]
     Identity(#[from] IdentityError),
     #[error("SW0421: cannot open the store: {0}")]
     Store(#[from] StoreError),
-    /// A snapshot was being installed when the node stopped and its file is gone or
-    /// damaged, so the rows are incomplete.
+    /// The node stopped during a snapshot installation and the snapshot file is missing or corrupt, so the rows are
+    /// incomplete.
     #[error("SW0422: cannot resume an interrupted snapshot installation ({why})")]
     Unrepairable { why: String },
-    /// The cluster port is taken.
+    /// The cluster port is in use.
     #[error("SW0423: cannot bind cluster port {address}: {source}")]
     Bind { address: SocketAddr, source: std::io::Error },
     #[error("SW0424: cannot use the node identity for TLS: {0}")]
@@ -103,19 +103,17 @@ pub enum OpenError {
     /// The store is older than the node's identity files say, or was lost.
     #[error("SW0426: the store records {store} of this node's {incarnations} starts: it was lost or rolled back")]
     Outdated {
-        /// Incarnations that the store knows of.
+        /// The incarnation count in the store.
         store: u64,
-        /// Incarnations the node has had.
+        /// The incarnation count stored with the identity.
         incarnations: u64,
     },
-    /// The node is fenced off: with this data, or with this version of the program, it can never
-    /// take part.
+    /// The node is fenced: it can never participate with this data or this build.
     #[error("{0}")]
     FencedOff(FenceReason),
     /// An earlier run was fenced for corruption or divergence, with this message.
     #[error("{0}")]
     StillFenced(String),
-    /// Agreement could not start.
     #[error("SW0425: cannot start Raft: {0}")]
     Agreement(String),
 }
@@ -125,7 +123,6 @@ pub enum OpenError {
 pub enum JoinError {
     #[error("SW0430: invalid join token: {0}")]
     Malformed(String),
-    /// The cluster does not know the token.
     #[error("SW0431: unknown join token")]
     Wrong,
     #[error("SW0432: this join token has already been used")]
@@ -134,13 +131,13 @@ pub enum JoinError {
     Expired,
     #[error("SW0434: node ID {0} is already in use")]
     NodeTaken(NodeNumber),
-    /// The token was made for another number than the node file names.
+    /// The token was issued for a different node number than the one in the node file.
     #[error("SW0444: this join token is for node {0}, but the node file has a different ID")]
     OtherNode(NodeNumber),
-    /// The host that answered does not belong to the cluster of the token.
+    /// The responding host is not in the cluster that issued the token.
     #[error("SW0435: {address} is not in the cluster that issued this token: {why}")]
     Foreign { address: String, why: String },
-    /// No member of the token could be reached.
+    /// None of the members listed in the token is reachable.
     #[error("SW0436: no cluster member is reachable: {0}")]
     Unreachable(String),
     #[error("SW0437: the cluster has no quorum")]
@@ -160,7 +157,7 @@ pub enum MemberError {
     LastVoter(NodeNumber),
     #[error("the cluster has no quorum")]
     NoQuorum,
-    /// Agreement refused.
+    /// Raft rejected the change.
     #[error("membership change rejected: {0}")]
     Refused(String),
 }
@@ -209,13 +206,13 @@ pub enum CallError {
     Unknown(NodeNumber),
     #[error("node {node} is unreachable: {why}")]
     Unreachable { node: NodeNumber, why: String },
-    /// No answer before the deadline; the peer may have acted.
+    /// No response before the deadline; the peer may have acted.
     #[error("request to node {0} timed out")]
     Timeout(NodeNumber),
-    /// The peer's handler refused.
+    /// The peer's handler returned an error.
     #[error("node {node} rejected the request: {why}")]
     Refused { node: NodeNumber, why: String },
-    /// The request or answer is larger than the limit.
+    /// The request or response exceeds the size limit.
     #[error("the message exceeds {0} bytes")]
     TooLarge(usize),
     /// The queue of one-way messages for this peer is full.

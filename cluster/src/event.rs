@@ -1,7 +1,7 @@
 //! Events that the cluster reports to the daemon.
 //!
-//! Events are only wake-ups: a slow listener misses some of them. So it must be able to act on
-//! the present state alone ([`crate::Cluster::liveness`], `leader`, `members`).
+//! Events are only wake-ups, and a slow subscriber misses some. So it must be able to act on the current state alone
+//! ([`crate::Cluster::liveness`], `leader`, `members`).
 
 use std::time::Instant;
 
@@ -13,18 +13,17 @@ use crate::commits::CommitStats;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Liveness {
     Alive {
-        /// The incarnation that answers: a number that rises with each start of a node.
+        /// The responding incarnation, a number that increases with each start of a node.
         incarnation: IncarnationNumber,
     },
-    /// The peer has stopped answering; it may be dead, cut off or slow.
+    /// The peer has stopped responding; it may be dead, partitioned or slow.
     Suspect { since: Instant },
-    /// The peer may not act any more, and may be declared down: its process has ended, or its lease
-    /// has run out.
+    /// The peer can no longer act and may be declared down: its process has exited, or its lease has expired.
     Dead {
-        /// The incarnation that ended; 0 if it was never learnt.
+        /// The failed incarnation; 0 if unknown.
         incarnation: IncarnationNumber,
-        /// True if the process is known to have ended. False if only the lease has run out: the
-        /// process may still run, but it may not act.
+        /// True if the process is known to have exited. False if only the lease has expired: the process may still be
+        /// running, but may not act.
         certain: bool,
     },
 }
@@ -34,20 +33,19 @@ pub enum FenceReason {
     /// A stored value did not match its checksum.
     #[error("SW0401: the store is corrupt: {0}")]
     Store(String),
-    /// The disk is full or refused a write, or the system had no free descriptor for a file. The
-    /// stored data is sound, so a new start may succeed.
+    /// The disk is full, a write failed, or file descriptors ran out. The stored data is intact, so a restart may
+    /// succeed.
     #[error("SW0443: disk I/O error: {0}")]
     Disk(String),
-    /// Agreement stopped.
     #[error("SW0402: Raft has stopped: {0}")]
     Agreement(String),
-    /// The state of this node differs from that of most nodes at the same log index.
+    /// This node's state hash differs from the majority's at the same log index.
     #[error("SW0403: state diverged from the majority at log index {index}")]
     StateDiffers {
         /// Log index at which the hashes were compared.
         index: u64,
     },
-    /// The data of this node is older than what it acknowledged.
+    /// This node's data is older than what it acknowledged.
     #[error(
         "SW0407: this node has lost acknowledged data: peers saw incarnation {incarnation} and \
          log entries up to {index}"
@@ -58,7 +56,7 @@ pub enum FenceReason {
         /// The last entry it had acknowledged.
         index: u64,
     },
-    /// The cluster uses a feature level that this program does not support.
+    /// The cluster uses a feature level that this build does not support.
     #[error("SW0427: the cluster is at feature level {0}, which this version does not support")]
     TooOld(u32),
     /// The other nodes define the open feature level differently.
@@ -91,8 +89,8 @@ pub enum ClusterEvent {
         node: NodeNumber,
         liveness: Liveness,
     },
-    /// A peer will be reported as silent within a tenth of a second, unless it is heard of again. It may still act:
-    /// this is only a reason to get ready.
+    /// A peer will be reported as silent within 100 ms unless it responds. It may still act: this is only a hint to
+    /// pre-warm a failover.
     Fading {
         node: NodeNumber,
     },
@@ -117,7 +115,7 @@ pub struct Member {
     pub role: Role,
     pub leader: bool,
     pub liveness: Liveness,
-    /// Number of entries it lacks from the leader's log; known only on the leader.
+    /// Entries behind the leader's log; known only on the leader.
     pub lag: Option<u64>,
 }
 
@@ -128,27 +126,25 @@ pub struct ClusterStats {
     /// Last log index applied here.
     pub applied: u64,
     pub last_log: u64,
-    /// Number of entries that each follower lacks (only on the leader).
+    /// Replication lag of each follower, in entries (only on the leader).
     pub lag: Vec<(NodeNumber, u64)>,
-    /// Entries applied since this start of the node.
+    /// Entries applied since startup.
     pub entries: u64,
-    /// Proposals applied since this start of the node.
+    /// Proposals applied since startup.
     pub proposals: u64,
-    /// Peers to which the death watch has a connection, so that their death is noticed at once.
+    /// Peers to which the crash detector is connected, so that their crash would be detected immediately.
     pub watched: Vec<NodeNumber>,
-    /// Synced writes since this start of the node.
+    /// Synced writes since startup.
     pub syncs: u64,
-    /// Memory of the store's own buffers and caches, in bytes. It grows to its limit only after a
-    /// while.
+    /// Memory used by the store's buffers and caches, in bytes. It takes a while to reach its limit.
     pub store_memory: u64,
-    /// Elections in which this node stood because the leader had certainly died or most voters had
-    /// reported it as silent.
+    /// Elections that this node started because the leader had crashed or a majority had reported it as silent.
     pub forced_elections: u64,
-    /// Snapshots installed since this start of the node.
+    /// Snapshots installed since startup.
     pub snapshots_installed: u64,
-    /// The same, with one that is being installed. Until that is done, committed rows may be missing.
+    /// Includes an installation in progress, during which committed rows may be missing.
     pub snapshots_begun: u64,
-    /// Estimated distance of this node's clock from the leader's, in milliseconds.
+    /// Estimated offset of this node's clock from the leader's, in milliseconds.
     pub clock_offset_ms: i64,
     pub commits: CommitStats,
 }

@@ -1,4 +1,4 @@
-//! Tests that encodings on disk and between nodes stay as recorded in `tests/frozen/`.
+//! Tests that the on-disk and wire encodings match those recorded in `tests/frozen/`.
 
 use std::path::Path;
 
@@ -29,7 +29,6 @@ use crate::transport::handshake::BuildAnnouncement;
 use crate::transport::wire::StreamKind;
 use crate::{admission, copy};
 
-/// A listing under construction.
 struct Added(Listing);
 
 impl Added {

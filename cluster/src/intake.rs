@@ -1,8 +1,7 @@
-//! The proposals of one node that wait for their entry.
+//! A node's queue of proposals waiting to be batched.
 //!
-//! Proposers run on other threads than the pump that sends their proposals, and waking a thread costs
-//! more than a proposal does. So the pump says what it waits for, and is woken only by the proposal that
-//! makes this true.
+//! Proposers run on other threads than the batcher, and waking a thread costs more than a proposal does. So the batcher
+//! registers a wake condition, and only the proposal that satisfies it wakes the batcher.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -14,7 +13,7 @@ use tokio::time::Instant;
 use crate::limits;
 use crate::propose::{PendingProposal, ProposalOrigin, ProposalPriority};
 
-/// Waiting proposals in the order of their arrival. Many add to it, and one pump takes from it.
+/// A FIFO queue with many producers and one consumer, the batcher.
 #[derive(Default)]
 pub struct ProposalQueue {
     queue: Mutex<Queue>,
@@ -25,7 +24,7 @@ pub struct ProposalQueue {
 struct Queue {
     waiting: VecDeque<PendingProposal>,
     load: ProposalLoad,
-    /// The pump sleeps until this is true.
+    /// The batcher sleeps until this is true.
     awaited: Option<fn(&ProposalLoad) -> bool>,
     is_closed: bool,
 }
@@ -33,7 +32,7 @@ struct Queue {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ProposalLoad {
     proposals: usize,
-    /// Bytes of their commands.
+    /// Total size of the commands.
     bytes: usize,
     hasty: usize,
     urgent: usize,
@@ -54,7 +53,7 @@ impl ProposalLoad {
         self.urgent -= usize::from(one.origin == ProposalOrigin::Urgent);
     }
 
-    /// True if calls are silent until one of these proposals is committed.
+    /// Whether calls have no audio until one of these proposals is committed.
     pub fn is_urgent(&self) -> bool {
         self.urgent > 0
     }
@@ -73,7 +72,7 @@ impl ProposalLoad {
 }
 
 impl ProposalQueue {
-    /// Adds a proposal. False if too many wait, or if the node has closed.
+    /// Adds a proposal. False if the queue is full or closed.
     pub fn push(&self, one: PendingProposal) -> bool {
         let mut queue = self.queue.lock();
         if queue.is_closed || queue.waiting.len() >= limits::PROPOSALS_WAITING_MAX {
@@ -97,31 +96,32 @@ impl ProposalQueue {
         self.wait(|load| load.proposals > 0).await;
     }
 
-    /// Waits until a proposal is in haste, until there are enough of them, or until the time is over.
+    /// Waits for a non-deferred proposal, a large enough batch, or the deadline.
     pub async fn wait_while_deferred(&self, until: Instant) {
         let found = self.wait(|load| load.hasty > 0 || load.is_enough());
         let _ = tokio::time::timeout_at(until, found).await;
     }
 
-    /// Waits until there are enough proposals, until one is urgent, or until the time is over.
+    /// Waits for a large enough batch, an urgent proposal, or the deadline.
     pub async fn wait_for_batch(&self, until: Instant) {
         let _ = tokio::time::timeout_at(until, self.wait(ProposalLoad::is_enough)).await;
     }
 
-    /// Waits for this time, unless a proposal is urgent or an entry is full.
+    /// Waits for `delay`, unless a proposal is urgent or the batch is full.
     pub async fn linger(&self, time: Duration) {
         if !time.is_zero() {
             let _ = tokio::time::timeout(time, self.wait(ProposalLoad::must_go)).await;
         }
     }
 
-    /// If many proposals wait and more keep coming, waits for the end of that burst, at most
-    /// [`limits::BURST_MAX`]. Those who propose are busy meanwhile, and could not use a reply.
+    /// If the queue is long and still growing, waits for the burst to end, for at most [`limits::BURST_MAX`]. The
+    /// proposers are busy meanwhile and could not handle a reply anyway.
     pub async fn wait_burst_end(&self) {
         let until = Instant::now() + limits::BURST_MAX;
         let mut before = ProposalLoad::default();
         loop {
             let load = self.load();
+            // Only the batcher removes proposals, so an unchanged load means that none arrived during the gap.
             if !load.is_enough() || load.must_go() || load == before || Instant::now() >= until {
                 return;
             }
@@ -145,7 +145,7 @@ impl ProposalQueue {
         batch
     }
 
-    /// Drops the waiting proposals, and refuses all later ones.
+    /// Drops the queued proposals and rejects all later ones.
     pub fn close(&self) {
         let closed = Queue { is_closed: true, ..Queue::default() };
         let before = std::mem::replace(&mut *self.queue.lock(), closed);
@@ -162,6 +162,8 @@ impl ProposalQueue {
                 }
                 queue.awaited = Some(is_ready);
             }
+            // `notify_one` stores a permit, so a push since the unlock is not missed. A stale permit only causes
+            // another check.
             self.ready.notified().await;
         }
     }
@@ -185,7 +187,7 @@ mod tests {
         PendingProposal::new(Proposal { request, command }, origin).0
     }
 
-    /// An intake with `count` proposals. The `later` ones follow, each so many ms after the one before.
+    /// A queue with `count` proposals. The `later` ones are pushed in order, each after its delay in ms.
     fn intake(count: usize, origin: ProposalOrigin, later: Vec<(u64, ProposalOrigin)>) -> Arc<ProposalQueue> {
         let intake = Arc::new(ProposalQueue::default());
         (0..count).for_each(|n| assert!(intake.push(waiting(origin, n))));

@@ -1,34 +1,33 @@
-//! Agreement and durability, ignorant of telephony.
+//! Consensus and durability, independent of telephony.
 //!
-//! A cluster of equal nodes agrees on one log, applies it to a
-//! [`strowger_port::Machine`] and keeps the rows in RocksDB. This crate never
-//! learns what a command means.
+//! A cluster of equal nodes replicates one Raft log, applies it to a [`strowger_port::Machine`] and stores the rows in
+//! RocksDB. Commands are opaque to this crate.
 //!
 //! | Module | Content |
 //! |---|---|
 //! | [`config`], [`error`], [`event`], [`limits`] | settings, errors, events and limits for callers |
-//! | [`beat`] | common moments for regular work |
-//! | [`cluster`] | [`Cluster`], the handle to everything here |
-//! | [`identity`] | identity of a node: authority, certificates, join tokens |
-//! | `core`, `server`, `propose` | shared state of a node, answers to peers, proposals |
-//! | `store` | the database: families, checksums, rows, the overlay of a batch |
-//! | `raft` | the only place that names the Raft library |
+//! | [`ticker`] | timer coalescing for periodic work |
+//! | [`cluster`] | [`Cluster`], the crate's public handle |
+//! | [`identity`] | node identity: CA, certificates, join tokens |
+//! | `core`, `server`, `propose` | shared node state, peer RPC handlers, proposals |
+//! | `store` | the database: column families, checksums, rows, the write overlay |
+//! | `raft` | the openraft integration |
 //! | `transport` | mutually authenticated QUIC between the nodes |
-//! | `liveness` | death watch, leases, forced elections, clock offsets |
-//! | `lobby` | limits connections that have not proved membership |
+//! | `liveness` | crash detector, leases, forced elections, clock offsets |
+//! | `pre_auth` | limits unauthenticated connections |
 //! | `clock` | cluster time |
-//! | [`commits`] | how long commands take to be committed |
-//! | `admission`, `membership` | which nodes may enter, which nodes vote |
-//! | `ca_rotation` | replaces the cluster CA in steps |
+//! | [`commits`] | commit latency histogram |
+//! | `admission`, `membership` | which nodes may join, which nodes vote |
+//! | `ca_rotation` | staged rotation of the cluster CA |
 //! | `compatibility` | which builds may share a cluster |
-//! | `amnesia` | keeps out nodes that have lost data they had acknowledged |
+//! | `amnesia` | fences nodes that have lost acknowledged data |
 //! | `availability` | whether a node is fenced or catching up |
-//! | [`scrub`], [`repair`] | find corruption, and replace a damaged store with the leader's |
-//! | [`copy`] | copies all rows at one entry while the node runs |
+//! | [`scrub`], [`repair`] | detect corruption, and replace a corrupt store with the leader's |
+//! | [`copy`] | online copy of all rows as of one entry |
 //! | [`log_copy`] | reads committed entries for a continuous backup |
 //! | [`journal`] | the keys of changed rows, for derived copies |
-//! | `wipe` | makes deleted data leave the disk |
-//! | [`offline`] | examines, founds and recovers the data of a stopped node |
+//! | `wipe` | physically erases deleted data |
+//! | [`offline`] | inspects, bootstraps and recovers a stopped node's data |
 
 mod admission;
 mod amnesia;

@@ -1,11 +1,11 @@
-//! Every limit of this crate, with its reason and what happens when it is reached.
+//! This crate's limits and timeouts, with their rationale and the behaviour when they are reached.
 
 use std::time::Duration;
 
 pub use strowger_lease::limits::{CLOCK_OFFSET_MAX_MS, LEASE_MARGIN, LEASE_MAX, LEASE_RENEWAL, PULSE, VERDICT_HOLD};
 
-/// While this much of its lease is left, a node leaves out every second renewal. Only the long leases of machines
-/// with few processors have so much.
+/// While this much of its lease remains, a node skips every second renewal. Only the long leases for hosts with few
+/// cores reach it.
 pub const LEASE_AMPLE: Duration = Duration::from_millis(700);
 
 /// Proposals in one log entry. More wait for the next entry.
@@ -14,166 +14,161 @@ pub const PROPOSALS_PER_ENTRY_MAX: usize = 256;
 /// Bytes of commands in one log entry. Only large commands reach this before the count above.
 pub const ENTRY_BYTES_MAX: usize = 1 << 20;
 
-/// Entries that the leader replicates at the same time; further proposals gather meanwhile.
+/// Entries that the leader replicates concurrently; further proposals accumulate meanwhile.
 pub const ENTRIES_IN_FLIGHT_MAX: usize = 4;
 
-/// An entry starts when those before it are done, or when the last of them has taken this long.
-/// Between nearby nodes an entry takes less; between distant ones, several are under way.
+/// An entry starts when its predecessors have completed, or when the last of them has taken this long. Between nearby
+/// nodes an entry takes less; between distant ones, entries are pipelined.
 pub const HEADWAY: Duration = Duration::from_millis(10);
 
-/// How long a proposal that is not in haste waits for another one with which it can go to the leader,
+/// How long a follower delays a deferred proposal in order to forward it in a batch.
 pub const COMPANY_WAIT: Duration = Duration::from_millis(10);
-/// and how long it waits there for one with which it can share an entry.
+/// How long the leader delays a deferred proposal in order to batch it into an entry.
 pub const ENTRY_COMPANY_WAIT: Duration = Duration::from_millis(30);
 
 pub const CPU_SAMPLE_INTERVAL: Duration = Duration::from_millis(500);
 /// CPU utilisation from which the leader delays entries to batch more proposals.
 pub const CPU_SATURATED: f64 = 0.85;
-/// It stops below this utilisation. The margin covers the CPU that batching saves.
+/// CPU utilisation below which the leader stops delaying entries. The margin covers the CPU that batching saves.
 pub const CPU_RECOVERED: f64 = 0.6;
 
-/// If so many entries began within [`SPACING_SPAN`], the next one keeps the whole distance of
-/// [`ENTRY_GAP`]; after fewer, it keeps a part of it.
+/// With this many entries within [`PACING_WINDOW`], the next one waits the full [`PACING_GAP_MAX`]; with fewer,
+/// proportionally less.
 pub const SPACING_ENTRIES: u32 = 10;
-/// See [`SPACING_ENTRIES`].
+/// See [`PACING_ENTRIES`].
 pub const SPACING_SPAN: Duration = Duration::from_millis(250);
-/// So many proposals wait neither for that distance nor for further ones: they have company enough.
+/// A batch of this many proposals skips the pacing and batching delays.
 pub const SPACING_ENOUGH: usize = 16;
-/// The longest distance between the beginnings of two entries. It is short beside the way of a call,
-/// which takes a few entries.
+/// The longest pacing gap between the starts of two entries. It is short relative to call setup, which takes a few
+/// entries.
 pub const ENTRY_GAP: Duration = Duration::from_millis(30);
-/// After so many entries in a row that waited in vain, none waits until two proposals meet again:
-/// then somebody sends one command after the other, and waits for each.
+/// After this many consecutive entries whose delay batched nothing, pacing stops until an entry has two proposals
+/// again: the client is evidently sending commands serially.
 pub const SPACING_VAIN: u32 = 4;
 
-/// While enough proposals wait and the next follows within this time, they are a burst and share an entry,
+/// Once [`BATCH_TARGET`] is reached, proposals that arrive within this gap form a burst and share an entry.
 pub const BURST_PAUSE: Duration = Duration::from_millis(1);
-/// which waits for the end of the burst no longer than this.
+/// The longest that an entry waits for a burst to end.
 pub const BURST_MAX: Duration = Duration::from_millis(20);
 
-/// After a pause of this length there is so little to do that no proposal waits for another.
+/// After this long without an entry, load is low enough that deferred proposals are not delayed.
 pub const LULL: Duration = Duration::from_millis(50);
 
-/// How late a follower may learn of the commit of an entry that it need not act on at once.
+/// How long a commit notification may be delayed if the follower need not act on the entry immediately.
 pub const NEWS_LATE: Duration = Duration::from_millis(50);
 
-/// The same while the log is busy: after [`BUSY_ENTRIES`] entries of which each came within this time of
-/// the one before.
+/// The delay while the log is busy, that is, after [`BUSY_ENTRIES`] consecutive entries less than this far apart.
 pub const NEWS_LATE_BUSY: Duration = Duration::from_millis(100);
-/// See [`NEWS_LATE_BUSY`]. One call alone has fewer.
+/// See [`COMMIT_NOTIFY_DELAY_BUSY`]. A single call produces fewer entries.
 pub const BUSY_ENTRIES: u32 = 12;
 
 /// If an entry is not committed within this time, the spare followers get it too.
 pub const SPARE_AWAITED: Duration = Duration::from_millis(10);
-/// Bytes of commands that are held back for a spare follower. With more they are sent.
+/// Command bytes buffered for a spare follower before they are flushed.
 pub const BACKLOG_BYTES_MAX: usize = 512 << 10;
 
-/// A follower that was found again learns of every commit at once for this long: it may have been
-/// without a lease, and then acts again only when it has caught up.
+/// A reconnected follower is notified of every commit immediately for this long: its lease may have lapsed, in which
+/// case it cannot act until it has caught up.
 pub const NEWS_EAGER: Duration = Duration::from_secs(2);
 
-/// Proposals waiting on one node. Further ones are answered `NoQuorum` at once.
+/// Proposals queued on one node. Further ones fail immediately with `NoQuorum`.
 pub const PROPOSALS_WAITING_MAX: usize = 16_384;
 
-/// Bytes of one command. The largest is a site with the sealed secrets of a hundred thousand
-/// extensions, some 17 MB. A larger one is answered `NoQuorum` at once.
+/// Size of one command. The largest is a site with the encrypted secrets of 100,000 extensions, about 17 MB. A larger
+/// one fails immediately with `NoQuorum`.
 pub const COMMAND_BYTES_MAX: usize = 32 << 20;
 
 /// Bytes of one request or response between nodes. Larger ones are refused.
 pub const RPC_BYTES_MAX: usize = 64 << 20;
 
-/// Requests served at once for one peer (QUIC streams); more wait in flow control.
+/// Concurrent requests per peer (QUIC streams); more are held by flow control.
 pub const STREAMS_PER_PEER_MAX: u32 = 1_024;
 
-/// One-way messages queued for one peer; more are refused to the sender.
+/// One-way messages queued per peer; beyond this, sending fails.
 pub const MESSAGES_QUEUED_MAX: usize = 4_096;
 
-/// Bytes of requests without an answer (datagrams) that wait on one connection; beyond it the
-/// oldest are dropped. Each has less than 200 bytes.
+/// Datagram buffer per connection, for notifications of under 200 bytes each. When it is full, the oldest are dropped.
 pub const NOTICES_BYTES_MAX: usize = 32 << 10;
 
-/// Bytes of one one-way message.
+/// Maximum size of a one-way message.
 pub const MESSAGE_BYTES_MAX: usize = 1 << 20;
 
-/// Entries of the log kept in memory for replication and apply. Entries that are not on disk yet
-/// are kept in addition. Older ones are read from disk.
+/// Log entries cached for replication and apply, in addition to those not yet on disk. Older ones are read from disk.
 pub const LOG_CACHE_ENTRIES_MAX: usize = 4_096;
 
-/// Bytes of these entries, in their encoded form. The rows of an import take hundreds of
-/// kilobytes.
+/// Encoded size of the cached entries. An import entry takes hundreds of kilobytes.
 pub const LOG_CACHE_BYTES_MAX: usize = 8 << 20;
 
-/// Bytes of the log on disk. A longer one loses its oldest part, whatever the number of its entries,
+/// Size of the log on disk above which it is compacted, regardless of the entry count.
 pub const LOG_BYTES_MAX: u64 = 128 << 20;
-/// so that this much is left for followers that are a little behind.
+/// Log size retained by that compaction, for followers that are slightly behind.
 pub const LOG_BYTES_KEPT: u64 = 64 << 20;
-/// The size of the log is noted each time it has grown by this.
+/// Granularity at which the log size is tracked.
 pub const LOG_MARK_BYTES: u64 = 4 << 20;
 /// How often the size of the log is checked.
 pub const LOG_LOOK: Duration = Duration::from_secs(1);
 
-/// Most operations on the log that are combined into one synced write.
+/// Log operations combined into one synced write.
 pub const LOG_GATHER_MAX: usize = 1_024;
 
 /// Operations waiting for the log thread; appends wait when it is full.
 pub const LOG_QUEUE_MAX: usize = 4_096;
 
-/// Room that a write batch has beside its rows or entries, for the position in the log that is written with them.
+/// Extra write batch capacity for the log position that is written with the rows or entries.
 pub const BATCH_POSITION_BYTES: usize = 1 << 10;
 
 /// Entries applied in one write batch.
 pub const APPLY_ENTRIES_MAX: usize = 256;
 
-/// Applied entries whose rows nobody else reads are written when there are so many of them. That many may have
-/// to be applied again after a crash.
+/// Applied entries that touch only private rows are buffered up to this count. That many may have to be replayed after
+/// a crash.
 pub const HELD_ENTRIES_MAX: u64 = 256;
-/// They are also written when they have changed so many rows, which takes a few milliseconds.
+/// They are also flushed once they have changed this many rows, which take a few milliseconds to write.
 pub const HELD_ROWS_MAX: usize = 4_096;
 
 /// Bytes of rows in one chunk of a snapshot.
 pub const SNAPSHOT_CHUNK_BYTES: usize = 1 << 20;
 
-/// A snapshot transfer that makes no progress for this long is given up and started anew.
+/// A snapshot transfer that makes no progress for this long is aborted and restarted.
 pub const SNAPSHOT_IDLE_MAX: Duration = Duration::from_secs(10);
 
-/// How long after its start a node waits for a leader before it answers from its own data: an amnesia check with one
-/// peer down, and an election.
+/// How long a starting node waits for a leader before it serves local reads. Covers an amnesia check with one peer
+/// down, and an election.
 pub const STARTUP_WAIT: Duration = Duration::from_secs(3);
 
 /// How often an unavailable node reports to its peers.
 pub const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Without news for this long, a node no longer counts as catching up.
+/// Without an update for this long, a node no longer counts as catching up.
 pub const PROGRESS_TTL: Duration = Duration::from_secs(5);
 
-/// How long a fenced node delays its refusal of log entries, which the leader would otherwise resend at once.
+/// How long a fenced node delays its rejection of log entries, which the leader would otherwise resend immediately.
 pub const REFUSAL_DELAY: Duration = Duration::from_millis(200);
 
 /// How long the leader keeps the snapshot of an interrupted repair. Erased data stays on its disk meanwhile.
 pub const REPAIR_IDLE_MAX: Duration = Duration::from_secs(600);
 
-/// How long a repair waits for the data directory, for a leader or for one chunk. Longer than [`GONE_MAX`], after which
-/// peers dial a stopped node again.
+/// How long a repair waits for the data directory, for a leader or for one chunk. Longer than [`REDIAL_HOLD_MAX`],
+/// after which peers redial a stopped node.
 pub const REPAIR_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Bytes that one step of the scrub reads: a few milliseconds of work.
 pub const SCRUB_STEP_BYTES: usize = 256 << 10;
 
-/// Voters of a cluster. Further nodes remain learners.
+/// Maximum number of voters. Further nodes remain learners.
 pub const VOTERS_MAX: usize = 5;
 
 /// A learner at most this many entries behind becomes a voter.
 pub const CATCH_UP_LAG_MAX: u64 = 1_000;
 
-/// Members of a cluster, voters and learners.
+/// Maximum number of members, including learners.
 pub const MEMBERS_MAX: usize = 64;
 
-/// Time for dialling a peer, handshake included.
+/// Timeout for dialling a peer, including the handshake.
 pub const DIAL_TIMEOUT: Duration = Duration::from_millis(1_000);
 
-/// A peer whose process has ended is not dialled for this long. Normally the death watch, which
-/// looks for it every [`DEATH_REDIAL`], finds it earlier; this limit matters only if the watch is
-/// blocked.
+/// A crashed peer is not dialled for this long. Normally the crash detector, which retries every
+/// [`WATCH_REDIAL_INTERVAL`], finds it sooner; this limit matters only if the detector is blocked.
 pub const GONE_MAX: Duration = Duration::from_secs(5);
 
 /// A QUIC connection on which nothing arrives for this long is closed.
@@ -182,86 +177,82 @@ pub const IDLE_TIMEOUT: Duration = Duration::from_millis(3_000);
 /// How often a packet is sent to keep an idle QUIC connection open.
 pub const KEEP_ALIVE: Duration = Duration::from_millis(500);
 
-/// So many packets may arrive before they are acknowledged. An entry of the usual size has fewer, so that
-/// the answer to it carries the acknowledgement.
+/// Packets that may arrive before an ACK is sent. A typical entry has fewer, so the ACK is piggybacked on the response.
 pub const UNACKNOWLEDGED_PACKETS: u32 = 16;
 
-/// Bytes that a new connection may send without an acknowledgement: well above those packets.
+/// Initial congestion window, well above [`ACK_THRESHOLD_PACKETS`].
 pub const FIRST_WINDOW_BYTES: u64 = 128 << 10;
 
-/// Pause before a datagram is sent again for which the kernel had no room.
+/// Delay before retrying a datagram when the socket's send buffer is full.
 pub const SEND_AGAIN: Duration = Duration::from_millis(1);
 
-/// One-way streams a member may have open: messages that need no answer.
+/// Unidirectional streams, for one-way messages, that a member may have open.
 pub const MESSAGE_STREAMS_MAX: u32 = 8;
 
-/// Newcomers served at the same time; further ones wait for their turn.
+/// Join requests served concurrently; further ones queue.
 pub const NEWCOMERS_MAX: usize = 4;
 
-/// Connections to the death watch and to the joining port whose other side has not proved its
-/// membership yet. Beyond this limit, the source with the most of them loses its oldest.
+/// Unauthenticated connections to the crash detector and to the join endpoint. Beyond this, the oldest connection of
+/// the source with the most is evicted.
 pub const UNPROVED_MAX: usize = 64;
 
-/// Longest time until a newcomer gets its answer.
+/// Deadline for responding to a join request.
 pub const JOIN_WAIT: Duration = Duration::from_secs(15);
 
-/// Longest time until a watcher sends its greeting, or a newcomer its request.
+/// Deadline for a watcher to send its greeting, or a joining node its request.
 pub const PROOF_WAIT: Duration = Duration::from_secs(2);
 
-/// How long a node waits for the commit of a join token that a newcomer shows.
+/// How long a node waits for the commit of a join token that a joining node presents.
 pub const TOKEN_WAIT: Duration = Duration::from_secs(1);
 
 /// Bytes of entries in one request to a follower. A single entry is sent whatever its size.
 pub const APPEND_BYTES_MAX: usize = 2 << 20;
 
-/// Bytes per second of the slowest network that a follower may be connected over. The deadline of
-/// a request grows with its size at this rate.
+/// The lowest supported bandwidth to a follower, in bytes per second. A request's deadline grows with its size at this
+/// rate.
 pub const APPEND_RATE_MIN: usize = 1 << 20;
 
-/// If one write takes longer than this, the disk counts as not answering: the node gives up its
-/// lease and its leadership until the write is done. No sync of a disk that is merely busy takes
-/// this long.
+/// If a write takes longer than this, the disk counts as stalled: the node gives up its lease and leadership until the
+/// write completes. A merely busy disk never takes this long to sync.
 pub const DISK_STALL_MAX: Duration = Duration::from_secs(5);
 
 /// How often the duration of writes is checked.
 pub const DISK_LOOK: Duration = Duration::from_millis(250);
 
-/// Tasks that wait for an event of the cluster look again after this time, in case one was lost.
+/// Tasks that wait for a cluster event recheck after this time, in case one was lost.
 pub const EVENT_AWAITED: Duration = Duration::from_secs(1);
 
-/// A node whose lease was found to have run out gets no new one for this long. It is being
-/// declared down, and must see that in the log before it acts again.
+/// A node whose lease has expired is denied a new one for this long. It is being declared down, and must apply that
+/// entry before it acts again.
 pub const DECLARING: Duration = Duration::from_millis(250);
 
-/// Time limit for the reconnect that distinguishes certain death from suspicion.
+/// Timeout of the reconnect that distinguishes a confirmed crash from a suspected one.
 pub const DEATH_PROBE_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// After an inconclusive probe, a refused connection still confirms the crash for this long.
 pub const DEATH_CONFIRM_WINDOW: Duration = Duration::from_secs(2);
 
-/// How often the death watch dials a peer it has no connection to.
+/// How often the crash detector redials a disconnected peer.
 pub const DEATH_REDIAL: Duration = Duration::from_millis(50);
 
-/// Time between two pulses to a peer that does not answer them, or that has no need of them.
+/// Heartbeat interval for a peer that does not respond or does not need fast heartbeats.
 pub const PULSE_RARE: Duration = Duration::from_secs(1);
 
-/// A connection whose pulses the other machine has not acknowledged for this long is made anew.
+/// `TCP_USER_TIMEOUT`: a connection whose heartbeats go unacknowledged for this long is re-established.
 pub const PULSE_UNTAKEN_MAX: Duration = Duration::from_secs(2);
 
-/// After one connection of the death watch has ended, the end of the others is awaited for this long.
+/// After one crash detector connection closes, the others are monitored for a close for this long.
 pub const END_AWAITED: Duration = Duration::from_millis(100);
 
-/// Time between two probes of a machine whose pulses are missing,
+/// Interval between probes of a host whose heartbeats are overdue.
 pub const PROBE_PAUSE: Duration = Duration::from_millis(5);
-/// and how long each waits for its answer.
 pub const PROBE_WAIT: Duration = Duration::from_millis(100);
 
-/// Time between two questions to the voters about a silent node,
+/// Interval between polls of the voters about a silent node.
 pub const SILENCE_LOOK: Duration = Duration::from_millis(1);
-/// and how long each waits for its answer.
 pub const SILENCE_WAIT: Duration = Duration::from_millis(100);
 
-/// How long a node that checks whether it was declared down waits for the end of the leader's log.
+/// Timeout for fetching the leader's last log index during a lease revalidation.
 pub const CHECK_WAIT: Duration = Duration::from_millis(500);
 
 /// Survivors of a dead leader stand for election at this interval, the most complete log first.
@@ -270,26 +261,26 @@ pub const ELECTION_STAGGER: Duration = Duration::from_millis(30);
 /// How long a survivor waits for the log positions of the others.
 pub const POSITION_TIMEOUT: Duration = Duration::from_millis(25);
 
-/// Both grow with the measured round-trip time, of which at most this much counts.
+/// Caps the measured RTT that is added to [`ELECTION_STAGGER`] and [`POSITION_TIMEOUT`].
 pub const ELECTION_RTT_MAX: Duration = Duration::from_millis(100);
 
-/// How often a leader whose clock is wrong tries to hand over leadership.
+/// How often a leader with clock skew retries the leadership transfer.
 pub const HAND_OVER_AGAIN: Duration = Duration::from_millis(500);
 
 /// How often a starting node repeats its amnesia check with its peers.
 pub const AMNESIA_PAUSE: Duration = Duration::from_millis(50);
 
-/// How long a peer may take to answer the amnesia check, since it syncs what it is told.
+/// Timeout of the amnesia check, which includes a disk sync on the peer.
 pub const AMNESIA_TIMEOUT: Duration = Duration::from_millis(1_000);
 
-/// How often a node tells its peers its position. Entries that it acknowledged after the last
-/// report are not noticed when they are missing from an older copy of its data.
+/// How often a node reports its position to its peers. The loss of entries that it acknowledged after the last report
+/// goes undetected.
 pub const AMNESIA_REPORT: Duration = Duration::from_millis(1_000);
 
-/// Events kept for a slow listener; if it is slower still, it misses the oldest.
+/// Events buffered for a slow subscriber; beyond this, it misses the oldest.
 pub const EVENTS_QUEUED_MAX: usize = 256;
 
-/// Bytes of a bootstrap request or response.
+/// Maximum size of a bootstrap request or response.
 pub const JOIN_BYTES_MAX: usize = 64 << 10;
 
 /// Default lifetime of a CA, in days. Replacing it touches every TLS phone, so it is long.
@@ -298,10 +289,10 @@ pub const CA_DAYS_DEFAULT: u32 = 3_650;
 /// Lifetimes of a CA that an operator may choose, in days.
 pub const CA_DAYS: std::ops::RangeInclusive<u32> = 1..=10_950;
 
-/// Time for a member to store a step of a CA rotation. A slower one holds up the next step.
+/// Timeout for a member to store a CA rotation step. A slower member blocks the next step.
 pub const CA_REQUEST_TIMEOUT: Duration = Duration::from_millis(1_500);
 
-/// How often that step is sent again to a member that has not confirmed it.
+/// How often a CA rotation step is resent to a member that has not confirmed it.
 pub const CA_PUSH_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A connection of a retired CA stays open this long after its replacement, for requests in flight.
@@ -309,36 +300,35 @@ pub const RETIRED_CONNECTION_DRAIN: Duration = Duration::from_secs(3);
 
 pub const TOKEN_TTL_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
 
-/// Join tokens kept. Beyond it the oldest expired ones are deleted; if there are none, new tokens
-/// are refused.
+/// Unused join tokens, including expired ones that are still retained. Beyond this, new tokens are refused.
 pub const TOKENS_MAX: usize = 256;
 
-/// Silence on a connection of the death watch before the kernel probes the other host.
+/// TCP keep-alive idle time on crash detector connections.
 pub const WATCH_IDLE: Duration = Duration::from_secs(5);
 
-/// Time between two such probes.
+/// TCP keep-alive probe interval.
 pub const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Number of unanswered probes that end the connection.
+/// Unanswered keep-alive probes that close the connection.
 pub const WATCH_RETRIES: u32 = 3;
 
 /// Files that the store keeps open for reading. Further files are opened for each read.
 pub const STORE_FILES_MAX: i32 = 512;
 
-/// Time for purging the log before deleted data is wiped; it takes longer while a follower still
-/// reads these entries. Then it is tried again later.
+/// Timeout for purging the log before a wipe. It is exceeded while a follower still reads those entries; the wipe is
+/// then retried later.
 pub const WIPE_PURGE_WAIT: Duration = Duration::from_secs(30);
 
-/// How often it is checked whether the log is purged, and whether all views of old rows are gone.
+/// How often a wipe checks that the log is purged and all views of old rows are released.
 pub const WIPE_LOOK: Duration = Duration::from_millis(50);
 
-/// How long a wipe waits for the end of those views. A backup keeps one for as long as it runs.
+/// How long a wipe waits for views of old rows to be released. A backup holds one while it runs.
 pub const WIPE_VIEW_WAIT: Duration = Duration::from_secs(10);
 
-/// Notes about remains that are read at once.
+/// Wipe markers read per batch.
 pub const WIPE_NOTES_MAX: usize = 10_000;
 
-/// Rows with less than this between them are wiped together, in bytes on disk.
+/// Rows less than this many bytes apart on disk are wiped as one range.
 pub const WIPE_GAP_BYTES: u64 = 64 << 20;
 
 /// The change journal keeps one to two segments of this size. A consumer that falls further behind has to rescan.

@@ -1,9 +1,8 @@
-//! Limits connections whose other side has not proved its membership yet.
+//! Limits unauthenticated connections.
 //!
-//! Anybody can connect to the cluster port and stay silent. When all slots are taken, a new
-//! connection still gets one, because the source with the most slots loses its oldest. Members
-//! and newcomers prove themselves within a round trip, so they always get in, however many
-//! strangers connect.
+//! Any host can connect to the cluster port and stay idle. When all slots are in use, a new connection still gets one,
+//! by evicting the oldest connection of the source with the most. Members and joining nodes authenticate within a round
+//! trip, so a connection flood cannot lock them out.
 
 use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
@@ -12,7 +11,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
-/// The slots and the connections in them, the oldest first.
+/// Tracks unauthenticated connections, oldest first.
 pub struct PreAuthLimiter {
     places: usize,
     guests: Mutex<VecDeque<Guest>>,
@@ -29,12 +28,12 @@ pub struct PreAuthSlot {
 }
 
 impl PreAuthLimiter {
-    /// A lobby with this many slots, at least one.
+    /// A limiter with `capacity` slots, at least one.
     pub fn new(places: usize) -> Arc<Self> {
         Arc::new(Self { places: places.max(1), guests: Mutex::default() })
     }
 
-    /// Gives a connection from `source` a slot, if necessary by closing another connection.
+    /// Allocates a slot for a connection from `source`, evicting another connection if necessary.
     pub fn acquire(self: &Arc<Self>, source: IpAddr) -> PreAuthSlot {
         let sent_away = CancellationToken::new();
         let mut guests = self.guests.lock();
@@ -61,7 +60,7 @@ fn least_missed(guests: &VecDeque<Guest>) -> Option<usize> {
 }
 
 impl PreAuthSlot {
-    /// Runs `work` as long as the slot is kept; `None` when the slot was lost.
+    /// Runs `work`; `None` if the slot is evicted first.
     pub async fn run_until_evicted<T>(&self, work: impl Future<Output = T>) -> Option<T> {
         tokio::select! {
             done = work => Some(done),
@@ -72,7 +71,7 @@ impl PreAuthSlot {
 
 impl Drop for PreAuthSlot {
     fn drop(&mut self) {
-        // A connection that was closed for another one is not on the list any more.
+        // An evicted connection has already been removed from the list.
         if !self.sent_away.is_cancelled() {
             self.sent_away.cancel();
             let mut guests = self.lobby.guests.lock();

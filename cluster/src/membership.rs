@@ -1,5 +1,4 @@
-//! Members: a newcomer joins as learner, catches up and becomes a voter; a removed node may never
-//! return.
+//! Membership: a new node joins as a learner, catches up and is promoted to voter; a removed node may never return.
 //!
 //! The leader makes all changes; other nodes forward requests or wait.
 
@@ -21,7 +20,7 @@ use crate::limits;
 use crate::raft::{InternalCommand, Peer};
 use crate::transport::wire::StreamKind;
 
-/// A node announces that it has started.
+/// A node's startup announcement.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Hello {
     /// The address at which other nodes dial it.
@@ -34,7 +33,7 @@ pub struct Hello {
 pub enum HelloResponse {
     /// The node is a member with this address, or will be in a moment.
     Known,
-    /// Ask this node, which is the leader.
+    /// Redirects to the leader.
     Leader(NodeNumber, String),
     NoLeader,
     Removed,
@@ -52,6 +51,7 @@ impl Core {
         let metrics = metrics.borrow_watched();
         let membership = metrics.membership_config.membership();
         let configs = membership.get_joint_config();
+        // During joint consensus, a node counts as a voter only if it is in both sets.
         let votes = |node: &NodeNumber| configs.iter().all(|config| config.contains(node));
         let last = metrics.last_log_index.unwrap_or(0);
         let matched = |node: NodeNumber| {
@@ -132,12 +132,14 @@ impl Core {
         newest > metrics.last_applied.as_ref().map(|id| id.index)
     }
 
-    /// Commits a change of members; waits while another change is being made.
+    /// Commits a membership change, after any change in progress.
     async fn change(&self, change: ChangeMembers<NodeNumber, Peer>, retain: bool) -> Result<(), MemberError> {
         let changing = async {
             let _one_at_a_time = self.changing.lock().await;
             loop {
                 if self.change_under_way() {
+                    // Raft allows one membership change at a time, and an earlier leader's may still be pending despite
+                    // the lock.
                     tokio::time::sleep(CHANGE_PAUSE).await;
                     continue;
                 }
@@ -158,7 +160,7 @@ impl Core {
         changed.unwrap_or(Err(MemberError::NoQuorum))
     }
 
-    /// Removes `node`, on this node or by asking the leader.
+    /// Removes `node`, forwarding to the leader if necessary.
     pub async fn remove(self: &Arc<Self>, node: NodeNumber) -> Result<(), MemberError> {
         match self.leader() {
             None => Err(MemberError::NoQuorum),
@@ -193,15 +195,16 @@ impl Core {
             Role::Learner => ChangeMembers::RemoveNodes(BTreeSet::from([node])),
         };
         self.change(change, false).await?;
+        // Recorded after the membership change, because the record disconnects the node, whose vote that change may
+        // need.
         let noted = self.propose_internal_as_leader(InternalCommand::Remove { node }).await;
         noted.ok_or(MemberError::NoQuorum)?;
         tracing::info!(node, "node removed");
         Ok(())
     }
 
-    /// Removes this leader itself: hands leadership to another node, which then does it. The
-    /// change needs a majority that includes the leader, and after its removal this node can
-    /// answer nobody.
+    /// Removes the leader itself by transferring leadership and forwarding the removal. The change needs a majority
+    /// that includes the leader, and a removed node can no longer respond.
     async fn leave(&self) -> Result<(), MemberError> {
         let heir = self.pick_successor(|_| true).ok_or(MemberError::NoQuorum)?;
         let handing = self.raft.trigger().transfer_leader(heir).await;
@@ -217,13 +220,12 @@ impl Core {
         let leader = tokio::time::timeout(CHANGE_TIMEOUT, follows).await;
         let leader = leader.map_err(|_| MemberError::NoQuorum)?;
         let asked = self.ask_to_remove(leader, self.node).await;
-        // A removed node is disconnected, perhaps before it gets the answer.
+        // A removed node is disconnected, possibly before it gets the response.
         let removed = matches!(*self.fenced_off.lock(), Some(FenceReason::Removed));
         asked.or_else(|error| if removed { Ok(()) } else { Err(error) })
     }
 
-    /// Another living voter that satisfies `fits` and has the most complete log. Leadership can
-    /// be handed to it.
+    /// The leadership transfer target: the eligible live voter, other than this node, with the most complete log.
     pub fn pick_successor(&self, fits: impl Fn(NodeNumber) -> bool) -> Option<NodeNumber> {
         let others = self.members().into_iter().filter(|member| {
             let alive = matches!(member.liveness, Liveness::Alive { .. });
@@ -235,7 +237,7 @@ impl Core {
 
     pub fn is_removed_node(&self, node: NodeNumber) -> bool {
         crate::admission::is_removed(&self.store, self.group, node).unwrap_or_else(|error| {
-            // This fences the node. A peer that was told it had been removed would shut down.
+            // This fences the node. Returning true would make the peer shut down.
             self.store.error_latch().raise(&error);
             false
         })
@@ -250,7 +252,7 @@ pub async fn promote_learners(core: Arc<Core>) {
             continue;
         }
         if core.config_is_joint() {
-            // An earlier leader was lost in the middle of a change. An empty change finishes it.
+            // An earlier leader failed during a membership change. An empty change completes it.
             let finish = ChangeMembers::AddVoterIds(BTreeSet::new());
             if let Err(error) = core.change(finish, true).await {
                 tracing::debug!(%error, "cannot complete the pending membership change yet");
@@ -278,8 +280,7 @@ pub async fn promote_learners(core: Arc<Core>) {
     }
 }
 
-/// Announces this node until the membership contains it with its present address, and again
-/// whenever it does not.
+/// Announces this node whenever the membership lacks it or its current address.
 pub async fn announce_self(core: Arc<Core>) {
     let mut hint = None;
     let mut pause = beat::aligned_interval(HELLO_PAUSE);
@@ -288,7 +289,7 @@ pub async fn announce_self(core: Arc<Core>) {
     while core.next_tick_even_if_fenced(&mut pause).await {
         let ours = core.config.advertise.to_string();
         if core.address_in_membership(core.node).as_ref() == Some(&ours) {
-            // Every change of the members is an event.
+            // Every membership change emits an event.
             core.next_event(&mut events).await;
             continue;
         }

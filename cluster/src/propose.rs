@@ -1,13 +1,12 @@
-//! Brings a command from any node to its committed reply.
+//! The proposal path, from a command on any node to its committed reply.
 //!
-//! A pump gathers waiting proposals: into log entries on the leader, into one request to the
-//! leader on other nodes. An entry costs every node much the same whatever it holds. So the next
-//! one usually starts when the one before is done, and holds everything proposed meanwhile. While
-//! the leader's CPUs are saturated, it also delays entries to enlarge them (`Spacing`). Urgent
-//! proposals never wait. Proposers stay on their own runtimes.
+//! The batcher collects queued proposals: into log entries on the leader, and into one request to the leader on other
+//! nodes. The cost of an entry is largely independent of its size, so the next one usually starts when the previous one
+//! completes, and contains everything proposed meanwhile. While the leader's CPUs are saturated, it also delays entries
+//! to enlarge them (`Pacer`). Urgent proposals never wait. Proposers stay on their own runtimes.
 //!
-//! A proposal is retried with the same request id until its deadline. The answer is `NoQuorum`
-//! only if no attempt can have been appended.
+//! A proposal is retried with the same request ID until its deadline. The result is `NoQuorum` only if no attempt can
+//! have been appended.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -46,17 +45,17 @@ pub enum ProposalResult {
 #[serde(rename = "Haste")]
 pub enum ProposalPriority {
     Now,
-    /// Together with another one, if one comes soon.
+    /// May be delayed briefly to share a batch.
     InCompany,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProposalOrigin {
     Here(ProposalPriority),
-    /// This node as the leader, and calls are silent until it is committed. It is tried once and never
-    /// forwarded: under another leader the reason for it may be gone.
+    /// Proposed on the leader, and calls have no audio until it is committed. It is attempted once and never forwarded,
+    /// since it may be obsolete under another leader.
     Urgent,
-    /// Another node, which takes this one for the leader. It is not forwarded again.
+    /// Forwarded by a node that considers this one the leader. It is not forwarded again.
     Forwarded(ProposalPriority),
 }
 
@@ -81,7 +80,7 @@ pub struct PendingProposal {
     asker: Asker,
 }
 
-/// A task that waits for the answer to its proposal.
+/// A task waiting for the result of its proposal.
 struct Asker {
     tell: oneshot::Sender<ProposalResult>,
     /// The runtime of that task.
@@ -89,7 +88,7 @@ struct Asker {
 }
 
 impl PendingProposal {
-    /// A proposal of the present task, and its answer.
+    /// Creates a proposal for the current task, with the receiver for its result.
     pub fn new(proposal: Proposal, origin: ProposalOrigin) -> (Self, oneshot::Receiver<ProposalResult>) {
         let (tell, answer) = oneshot::channel();
         let home = Handle::current();
@@ -97,7 +96,7 @@ impl PendingProposal {
         (waiting, answer)
     }
 
-    /// Bytes of its command.
+    /// The size of the command.
     pub fn bytes(&self) -> usize {
         self.proposal.command.len()
     }
@@ -107,7 +106,7 @@ const QUEUED: u8 = 0;
 const SENT: u8 = 1;
 const GIVEN_UP: u8 = 2;
 
-/// Longest time for one attempt on the leader; after it the result counts as uncertain.
+/// Timeout of one attempt on the leader, after which the result is uncertain.
 const ATTEMPT_MAX: Duration = Duration::from_secs(2);
 
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
@@ -161,6 +160,7 @@ impl Core {
                     return (Outcome::Committed(reply), index);
                 }
                 ProposalResult::NotAppended => {}
+                // This is never reset: the entry may still commit, even if every later attempt is refused.
                 ProposalResult::Uncertain => perhaps = true,
             }
             let is_late = Instant::now() + RETRY_PAUSE >= until;
@@ -172,7 +172,7 @@ impl Core {
         }
     }
 
-    /// Sends a proposal through the pump once.
+    /// Submits a proposal to the batcher once.
     async fn attempt(&self, proposal: Proposal, origin: ProposalOrigin, until: Instant) -> ProposalResult {
         let (waiting, answer) = PendingProposal::new(proposal, origin);
         let state = waiting.state.clone();
@@ -181,7 +181,7 @@ impl Core {
         }
         match tokio::time::timeout_at(until, answer).await {
             Ok(Ok(answer)) => answer,
-            // The pump ended or the deadline passed. The result depends on whether it was sent.
+            // The batcher stopped or the deadline passed. The result depends on whether the proposal was sent.
             _ => match state.compare_exchange(QUEUED, GIVEN_UP, Ordering::AcqRel, Ordering::Acquire) {
                 Ok(_) => ProposalResult::NotAppended,
                 Err(_) => ProposalResult::Uncertain,
@@ -199,7 +199,7 @@ impl Core {
         futures_util::future::join_all(attempts).await
     }
 
-    /// Commits a command of the cluster itself, here or on the leader.
+    /// Commits an internal command, forwarding it to the leader if necessary.
     pub async fn propose_internal(
         self: &Arc<Self>,
         command: InternalCommand,
@@ -224,7 +224,7 @@ impl Core {
         None
     }
 
-    /// Commits a command of the cluster itself; called on the leader.
+    /// Commits an internal command; called on the leader.
     pub async fn propose_internal_as_leader(&self, command: InternalCommand) -> Option<InternalReply> {
         let payload = Payload::Own { stamp_ms: self.date_ms(), command };
         let write = self.raft.client_write(EntryData(Arc::new(payload)));
@@ -244,7 +244,7 @@ pub async fn run_batcher(core: Arc<Core>) {
     let mut cpu = CpuLoad::default();
     let mut is_throttled = || core.leader() == Some(core.node) && cpu.is_saturated(Instant::now());
     loop {
-        // No entry can begin before that time, so a proposal need not wake this thread.
+        // No entry can start before the pacing deadline, so a proposal need not wake this thread.
         let rests = spacing.next(began).filter(|_| spacing.is_dense(began) && is_throttled());
         if let Some(until) = rests {
             intake.wait_for_batch(until).await;
@@ -253,6 +253,7 @@ pub async fn run_batcher(core: Arc<Core>) {
         if core.stop.run_until_cancelled(intake.wait_nonempty()).await.is_none() {
             return;
         }
+        // After an idle period, further proposals are unlikely, so a delay would only add latency.
         if rested.is_none() && began.elapsed() < limits::LULL {
             let until = Instant::now() + company_wait(&core);
             intake.wait_while_deferred(until).await;
@@ -274,7 +275,7 @@ pub async fn run_batcher(core: Arc<Core>) {
     }
 }
 
-/// Closes the intake when the pump ends, so that nobody waits for it in vain.
+/// Closes the queue when the batcher exits, so that proposers fail instead of waiting.
 struct Closing<'a>(&'a ProposalQueue);
 
 impl Drop for Closing<'_> {
@@ -283,17 +284,17 @@ impl Drop for Closing<'_> {
     }
 }
 
-/// When the last entries began. The more there were lately, the longer the next one waits for
-/// company, so that each holds more. In quiet times none waits.
+/// Adaptive batching: the higher the recent entry rate, the longer the next entry waits for more proposals. At low load
+/// there is no delay.
 #[derive(Default)]
 struct Spacing {
     began: VecDeque<Instant>,
-    /// How many entries in a row have waited and got no company.
+    /// Consecutive entries whose delay gained no second proposal.
     vain: u32,
 }
 
 impl Spacing {
-    /// Until when the next entry waits for company; `None` if it may begin at once.
+    /// The earliest start of the next entry; `None` if it may start immediately.
     fn next(&self, now: Instant) -> Option<Instant> {
         if self.vain >= limits::SPACING_VAIN {
             return None;
@@ -303,7 +304,7 @@ impl Spacing {
         (until > now).then_some(until)
     }
 
-    /// True if entries come so often that the next proposal is to be expected before its entry may begin.
+    /// Whether the entry rate is so high that the next proposal is expected before its entry may start.
     fn is_dense(&self, now: Instant) -> bool {
         2 * self.recent(now) > limits::SPACING_ENTRIES
     }
@@ -313,7 +314,7 @@ impl Spacing {
         self.began.iter().filter(is_recent).map(|_| 1_u32).sum()
     }
 
-    /// An entry has begun with so many proposals. Before, it waited until `waited` at most.
+    /// Records the start of an entry with `proposals` proposals.
     fn note(&mut self, began: Instant, waited: Option<Instant>, proposals: usize) {
         if self.began.len() >= limits::SPACING_ENTRIES as usize {
             self.began.pop_front();
@@ -327,14 +328,12 @@ impl Spacing {
     }
 }
 
-/// How long proposals that are not in haste wait for others: on the leader to share an entry, elsewhere to share the
-/// way there.
+/// How long deferred proposals wait for others: to share an entry on the leader, or a forwarding request elsewhere.
 fn company_wait(core: &Core) -> Duration {
     if core.leader() == Some(core.node) { limits::ENTRY_COMPANY_WAIT } else { limits::COMPANY_WAIT }
 }
 
-/// Waits until the entries before this one are done, but not after `until` if there is room for
-/// another one beside them.
+/// Waits for all in-flight entries to complete or, from `until` on, for any free pipeline slot.
 async fn turn(slots: &Arc<Semaphore>, until: Instant) -> Option<OwnedSemaphorePermit> {
     let all = u32::try_from(limits::ENTRIES_IN_FLIGHT_MAX).expect("a few");
     let done = slots.clone().acquire_many_owned(all);
@@ -348,14 +347,18 @@ async fn turn(slots: &Arc<Semaphore>, until: Instant) -> Option<OwnedSemaphorePe
 async fn dispatch(core: Arc<Core>, batch: Vec<PendingProposal>, slot: OwnedSemaphorePermit) {
     let leader = core.leader();
     let here = leader == Some(core.node);
+    // A leader without a recent quorum could only append entries with an uncertain outcome, and one with an
+    // unsynchronised clock would stamp them wrongly.
     let Some(leader) = leader.filter(|_| !here || core.can_lead() && core.clock.is_synced()) else {
-        // They never count as sent, so a proposer whose time ends just now is still sure of the result.
+        // They are never marked as sent, so a proposer that times out now still gets a definite result.
         let refuse = |waiting: PendingProposal| (waiting.asker, ProposalResult::NotAppended);
         return deliver(batch.into_iter().map(refuse).collect());
     };
     let mut sent = Vec::with_capacity(batch.len());
     let mut haste = ProposalPriority::InCompany;
     for waiting in batch {
+        // This races with the proposer's timeout. A proposer that won has reported `NotAppended`, so its command must
+        // not be sent.
         let claimed = waiting.state.compare_exchange(QUEUED, SENT, Ordering::AcqRel, Ordering::Acquire);
         if claimed.is_err() {
             continue;
@@ -385,7 +388,7 @@ async fn dispatch(core: Arc<Core>, batch: Vec<PendingProposal>, slot: OwnedSemap
     deliver(askers.into_iter().zip(answers).collect());
 }
 
-/// Hands each runtime all its answers at once, so that its thread is woken once and not for each.
+/// Delivers results in one task per runtime, so that each thread is woken only once.
 fn deliver(mut answers: Vec<(Asker, ProposalResult)>) {
     while let Some(home) = answers.first().map(|(asker, _)| asker.home.clone()) {
         let is_there = |(asker, _): &mut (Asker, ProposalResult)| asker.home.id() == home.id();
@@ -418,7 +421,7 @@ pub async fn append(
             }
             Ok(replies.into_iter().map(|reply| ProposalResult::Applied(index, reply)).collect())
         }
-        // The library guarantees that nothing was appended after this error.
+        // openraft guarantees that nothing was appended after this error.
         Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_)))) => Err(ProposalResult::NotAppended),
         Ok(Err(_)) | Err(_) => Err(ProposalResult::Uncertain),
     }
@@ -431,7 +434,7 @@ async fn forward(
 ) -> Result<Vec<ProposalResult>, ProposalResult> {
     let count = proposals.1.len();
     let asked = core.transport.rpc::<_, Vec<ProposalResult>>(leader, StreamKind::Propose, &proposals, ATTEMPT_MAX);
-    // A dead leader never answers. Its successor is asked as soon as there is one.
+    // A dead leader never responds, so retry as soon as it has a successor.
     let asked = tokio::select! {
         biased;
         asked = asked => asked,
@@ -439,6 +442,7 @@ async fn forward(
     };
     match asked {
         Ok(answers) if answers.len() == count => Ok(answers),
+        // The transport reports every stream failure after sending as a timeout, so the leader may have appended these.
         Ok(_) | Err(CallError::Timeout(_)) => Err(ProposalResult::Uncertain),
         Err(_) => Err(ProposalResult::NotAppended),
     }

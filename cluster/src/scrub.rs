@@ -1,4 +1,4 @@
-//! Verifies the checksums of the whole store in small steps, while the node runs. The caller sets the pace.
+//! Verifies the checksums of the whole store in small steps, while the node runs. The caller controls the rate.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -23,8 +23,8 @@ impl Scrub {
     /// Verifies the next [`limits::SCRUB_STEP_BYTES`]. Returns false at the end of the pass. Blocks.
     ///
     /// # Errors
-    /// The data is corrupt or unreadable. Corruption also fences the node, unless the others need it for their quorum:
-    /// a block that nobody reads is no reason to stop all calls.
+    /// The data is corrupt or unreadable. Corruption also fences the node, unless it is needed for a quorum: a cold
+    /// block is no reason to stop all calls.
     pub fn step(
         &mut self,
         cluster: &Cluster,

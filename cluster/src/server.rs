@@ -1,4 +1,4 @@
-//! Answers requests of peers and newcomers.
+//! Serves RPCs from peers and join requests.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,7 +47,7 @@ impl Core {
     }
 
     async fn answer(self: Arc<Self>, from: NodeNumber, kind: StreamKind, body: Vec<u8>) -> Result<Vec<u8>, String> {
-        // A node that may have lost data gives no vote and takes no entries.
+        // A node that may have lost data must neither vote nor accept entries.
         let takes_part =
             matches!(kind, StreamKind::Vote | StreamKind::PreVote | StreamKind::Append | StreamKind::Transfer);
         if takes_part && self.store.error_latch().fenced.is_cancelled() {
@@ -58,6 +58,8 @@ impl Core {
             self.check_participation(from)?;
         }
         if kind == StreamKind::Append {
+            // Recorded before Raft acknowledges the request, so that a later leader's poll never misses a confirmation
+            // of this one.
             self.leases.observe_leader(from, BootTime::now());
         }
         match kind {
@@ -118,7 +120,7 @@ impl Core {
             }
         };
         self.check_participation(from)?;
-        // Receive one snapshot at a time. A broken earlier transfer ends by its own timeout.
+        // Receive one snapshot at a time. A stalled earlier transfer ends on its own timeout.
         let turn = tokio::time::timeout(idle, self.receiving.lock()).await;
         let _turn = turn.map_err(|_| "another snapshot is being received".to_owned())?;
         // An interrupted installation continues from its file at the next start, so do not
@@ -148,15 +150,17 @@ impl Core {
         let file = tokio::task::block_in_place(|| staging.finish()).map_err(failed)?;
         tracing::info!(covers = ?header.meta.last_log_id, "snapshot received");
         let snapshot = Snapshot { meta: header.meta, snapshot: SnapshotRows::Staged(file) };
+        // The response to a snapshot confirms the leader as an append does, so a later leader's poll must see it.
         self.leases.observe_leader(from, BootTime::now());
+        // Installation deletes all rows first, so reads in progress must be invalidated before it starts.
         progress.installing();
         reply(self.raft.install_full_snapshot(header.vote, snapshot).await)
     }
 
     async fn admit(self: Arc<Self>, request: BootstrapRequest) -> BootstrapReply {
         let secret_hash = fingerprint(&request.secret);
-        // A guessed token must not cause an entry in the log. But a token made just now may not
-        // be committed here yet, so wait a moment.
+        // A guessed token must not cause a log entry. But a newly created token may not be applied here yet, so wait
+        // briefly.
         let until = tokio::time::Instant::now() + limits::TOKEN_WAIT;
         loop {
             match admission::is_known_token(&self.store, self.group, &secret_hash) {
@@ -164,6 +168,8 @@ impl Core {
                 Ok(false) => {}
                 Err(error) => self.store.error_latch().raise(&error),
             }
+            // A node that is behind or fenced may lack a valid token. `NoQuorum` makes the joining node try the next
+            // member.
             if self.unavailable().is_some() {
                 return BootstrapReply::NoQuorum;
             }

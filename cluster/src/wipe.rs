@@ -1,12 +1,11 @@
-//! Makes deleted data leave the disk of this node.
+//! Physically erases deleted data from this node's disk.
 //!
-//! The engine never changes a file. A row that was deleted or replaced stays readable in the old
-//! files until the engine happens to merge them, and the log contains the command that wrote it.
-//! Rows that are to leave the disk soon are noted when they are deleted
-//! ([`wipe_later`](strowger_port::Rows::wipe_later)). A wipe purges the log, writes the
-//! files with these rows anew, and deletes the notes, which contain keys.
+//! RocksDB files are immutable. A deleted or overwritten row stays readable in old files until they happen to be
+//! compacted, and the log contains the command that wrote it. Rows that must be erased promptly get a wipe marker when
+//! they are deleted ([`wipe_later`](strowger_port::Rows::wipe_later)). A wipe purges the log, compacts the files with
+//! these rows, and deletes the markers, which contain keys.
 //!
-//! Invariant: the position of a wipe is noted last. A wipe that ended early is begun again.
+//! Invariant: the wipe position is recorded last, so an interrupted wipe is repeated.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -21,24 +20,23 @@ use crate::limits;
 use crate::raft::snapshot::STAGED_FILE;
 use crate::store::{Family, Store, encode, keys};
 
-/// A row whose old versions are to leave the disk. An empty key stands for the whole family.
+/// A row whose old versions must be erased. An empty key means the whole family.
 type Noted = (Family, Vec<u8>);
 
-/// The log entry up to which nothing deleted is left on the disk.
+/// The log index up to which deleted data has been erased from disk.
 pub fn wiped_index(store: &Store) -> Result<u64, StoreError> {
     Ok(store.load(Family::Local, keys::WIPED, "position of the last wipe")?.unwrap_or(0))
 }
 
-/// True when rows are noted that the last wipe did not cover.
+/// Whether there are row markers that the last wipe did not cover.
 pub fn has_pending_wipe(store: &Store) -> Result<bool, StoreError> {
-    // One note for each family can be about all of it. Such a note comes with a snapshot, and can
-    // wait until something is to be wiped.
+    // Each family may have one whole-family marker. Those come from a snapshot installation, and can wait for the next
+    // wipe.
     let noted = noted(store, Family::ALL.len() + 1)?;
     Ok(noted.iter().any(|(_, key)| !key.is_empty()))
 }
 
-/// Wipes everything that was deleted up to the log entry `upto`. Returns false when that is not
-/// possible now.
+/// Erases everything deleted up to log index `upto`. Returns false if that is not possible yet.
 pub async fn wipe(core: &Core, upto: u64) -> Result<bool, StoreError> {
     let applied = *core.outputs.applied.borrow();
     if applied < upto || !purge(core, upto).await || !drop_staged(core)? {
@@ -48,13 +46,13 @@ pub async fn wipe(core: &Core, upto: u64) -> Result<bool, StoreError> {
     let (store, stop) = (core.store.clone(), core.stop.clone());
     let threads = core.store.threads();
     threads.spawn("cluster-wipe", move || {
-        // If the caller is gone, the position is noted all the same.
+        // If the caller is gone, the position is still recorded.
         let _ = tell.send(rewrite(&store, &stop, upto));
     })?;
     done.await.map_err(|_| StoreError::Closed)?
 }
 
-/// Deletes the log up to `upto`. False when a follower needs these entries, or agreement ends.
+/// Purges the log up to `upto`. False if a follower still needs these entries, or Raft stops.
 async fn purge(core: &Core, upto: u64) -> bool {
     let until = Instant::now() + limits::WIPE_PURGE_WAIT;
     while core.log.purged() < upto {
@@ -62,8 +60,8 @@ async fn purge(core: &Core, upto: u64) -> bool {
             return false;
         }
         let trigger = core.raft.trigger();
-        // Only entries that a snapshot covers are deleted, and it is noted a moment later. So the
-        // second turn at the earliest finds all of them deleted.
+        // Only entries covered by a snapshot are purged, and the snapshot completes asynchronously. So this takes at
+        // least two iterations.
         let asked = match trigger.snapshot().await {
             Ok(()) => trigger.purge_log(upto).await,
             failed => failed,
@@ -77,8 +75,7 @@ async fn purge(core: &Core, upto: u64) -> bool {
     true
 }
 
-/// Deletes a snapshot that was received only in part. False while one is being received or
-/// installed.
+/// Deletes a partially received snapshot. False while one is being received or installed.
 fn drop_staged(core: &Core) -> Result<bool, StoreError> {
     let Ok(_turn) = core.receiving.try_lock() else {
         return Ok(false);
@@ -93,14 +90,15 @@ fn drop_staged(core: &Core) -> Result<bool, StoreError> {
     }
 }
 
-/// Writes anew whatever may contain deleted data, then notes the position.
+/// Compacts all files that may contain deleted data, then records the position.
 fn rewrite(store: &Arc<Store>, stop: &CancellationToken, upto: u64) -> Result<bool, StoreError> {
     let failures = figure(store, "rocksdb.background-errors");
-    // The engine does not say whether it has merged files; but it counts what went wrong.
+    // RocksDB does not return the result of a manual compaction, but it counts background errors.
     let failed = || stop.is_cancelled() || figure(store, "rocksdb.background-errors") != failures;
     crate::journal::wipe(store, upto)?;
     loop {
         let noted = noted(store, limits::WIPE_NOTES_MAX)?;
+        // Compaction keeps every row version that an open snapshot can still see.
         if !is_unseen(store, stop) {
             return Ok(false);
         }
@@ -109,6 +107,7 @@ fn rewrite(store: &Arc<Store>, stop: &CancellationToken, upto: u64) -> Result<bo
             let of_family = noted.iter().filter(|(of, _)| *of == family);
             merge_noted(store, family, of_family.map(|(_, key)| key.as_slice()));
         }
+        // Keep the markers after a failed compaction, so that the next wipe covers these rows again.
         if failed() {
             return Ok(false);
         }
@@ -121,10 +120,12 @@ fn rewrite(store: &Arc<Store>, stop: &CancellationToken, upto: u64) -> Result<bo
             break;
         }
     }
+    // Wait again: a snapshot taken meanwhile would pin the markers just deleted, which contain keys.
     if !is_unseen(store, stop) {
         return Ok(false);
     }
     let _rewriting = store.compaction_guard();
+    // Flushing every family lets RocksDB delete the WAL files, which still contain the erased data.
     store.flush()?;
     for family in [Family::Raft, Family::State, Family::Local] {
         merge(store, family, None);
@@ -133,12 +134,11 @@ fn rewrite(store: &Arc<Store>, stop: &CancellationToken, upto: u64) -> Result<bo
         return Ok(false);
     }
     store.write_local(keys::WIPED, &encode(&upto), true)?;
-    // The engine's list of files still describes those that were merged last. This writes it anew.
+    // The manifest still describes the files that were compacted last. This rewrites it.
     store.flush()?;
     Ok(true)
 }
 
-/// Reads up to `limit` notes.
 fn noted(store: &Store, limit: usize) -> Result<Vec<Noted>, StoreError> {
     let mut options = ReadOptions::default();
     if let Some(end) = keys::after_prefix(keys::REMAINS) {
@@ -156,8 +156,7 @@ fn noted(store: &Store, limit: usize) -> Result<Vec<Noted>, StoreError> {
     Ok(noted)
 }
 
-/// Waits a while until nobody reads the rows as they were before now: the engine keeps the old
-/// versions for those who do. False when somebody still does.
+/// Waits for all older RocksDB snapshots to be released, since they pin old row versions. False on timeout or shutdown.
 fn is_unseen(store: &Store, stop: &CancellationToken) -> bool {
     let now = store.db().latest_sequence_number();
     let until = Instant::now() + limits::WIPE_VIEW_WAIT;
@@ -173,7 +172,7 @@ fn is_unseen(store: &Store, stop: &CancellationToken) -> bool {
     }
 }
 
-/// Merges the files that contain the rows `keys`, which are in order.
+/// Compacts the files that contain `keys`, which must be sorted.
 fn merge_noted<'a>(store: &Store, family: Family, keys: impl Iterator<Item = &'a [u8]>) {
     let mut range: Option<(&[u8], &[u8])> = None;
     for key in keys {
@@ -181,8 +180,7 @@ fn merge_noted<'a>(store: &Store, family: Family, keys: impl Iterator<Item = &'a
             return merge(store, family, None);
         }
         range = match range {
-            // Merge rows that are close together at once, or their file would be written anew for
-            // each of them.
+            // Compact nearby rows together, or their file would be rewritten once for each.
             Some((first, last)) if bytes_between(store, family, last, key) < limits::WIPE_GAP_BYTES => {
                 Some((first, key))
             }
@@ -198,13 +196,12 @@ fn merge_noted<'a>(store: &Store, family: Family, keys: impl Iterator<Item = &'a
     }
 }
 
-/// Merges the files of `family` that contain rows from the first to the last key of `range`; all
-/// its files when there is none.
+/// Compacts the files of `family` that overlap the inclusive `range`, or all of them if it is `None`.
 fn merge(store: &Store, family: Family, range: Option<(&[u8], &[u8])>) {
     let began = Instant::now();
     let mut options = CompactOptions::default();
     options.set_exclusive_manual_compaction(false);
-    // Without this, the oldest files would stay as they are.
+    // Without this, the bottommost level would be skipped.
     options.set_bottommost_level_compaction(BottommostLevelCompaction::ForceOptimized);
     let (first, last) = range.unzip();
     let handle = store.family(family);
@@ -214,14 +211,14 @@ fn merge(store: &Store, family: Family, range: Option<(&[u8], &[u8])>) {
     }
 }
 
-/// About how many bytes the rows from `first` to `last` take on disk.
+/// The approximate size on disk of the rows from `first` to `last`.
 fn bytes_between(store: &Store, family: Family, first: &[u8], last: &[u8]) -> u64 {
     let ranges = [Range::new(first, last)];
     let sizes = store.db().get_approximate_sizes_cf(store.family(family), &ranges);
     sizes.first().copied().unwrap_or(0)
 }
 
-/// A figure of the engine; 0 when it does not say.
+/// A RocksDB integer property; 0 if it is not reported.
 fn figure(store: &Store, name: &str) -> u64 {
     let value = store.db().property_int_value(name);
     value.ok().flatten().unwrap_or(0)

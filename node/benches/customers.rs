@@ -1,7 +1,7 @@
-//! How soon the customers with a number are found among ten million, as the arrival of a
-//! call finds them: over the rows of a real store, which do not fit into its caches.
+//! Latency of the customer lookup by number that every inbound call performs, over ten million rows in a real store
+//! that exceed its caches.
 //!
-//! `cargo bench -p strowger-node --bench customers`; `STROWGER_ROWS` sets how many.
+//! `cargo bench -p strowger-node --bench customers`; `STROWGER_ROWS` sets the row count.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -23,7 +23,7 @@ use strowger_model::limits::IMPORT_ROWS;
 use strowger_model::number::E164;
 use strowger_state::{SharedState, Wake, WakeSink};
 
-/// Every customer has a different number, except that each thousandth shares one with another.
+/// Numbers are unique, except that one customer in a thousand shares one with another.
 const SHARED_EVERY: u64 = 1_000;
 const ROWS: u64 = 10_000_000;
 const READS: usize = 20_000;
@@ -91,14 +91,14 @@ async fn import(commands: &CommandClient, rows: u64) {
     }
 }
 
-/// Bytes of the files of the store.
+/// Total size of the files in `dir`, in bytes.
 fn bytes(folder: &Path) -> u64 {
     let files = std::fs::read_dir(folder).expect("the store is there");
     let sizes = files.filter_map(|file| file.ok()?.metadata().ok());
     sizes.map(|file| file.len()).sum()
 }
 
-/// Reads customers by number; how long each took, in order of length.
+/// Looks up random customers by number and returns the sorted latencies.
 fn read(cluster: &Cluster, tenant: &TenantId, rows: u64, seed: u64) -> Vec<Duration> {
     let mut random = SmallRng::seed_from_u64(seed);
     let stored = cluster.rows();
@@ -129,7 +129,7 @@ fn print(what: &str, took: &[Duration]) {
 }
 
 fn main() {
-    // `cargo test --benches` only tries whether this program starts.
+    // `cargo test --benches` only checks that the binary starts.
     if !std::env::args().any(|argument| argument == "--bench") {
         return;
     }
@@ -171,7 +171,7 @@ fn main() {
     });
     let size = bytes(&folder.path().join("store"));
     println!("store: {:.1} GiB", size as f64 / f64::from(1u32 << 30));
-    // Only the machine's owner may empty its caches; without that the store's own stay small.
+    // Dropping the page cache needs root; the store's own caches are small either way.
     let emptied = std::fs::write("/proc/sys/vm/drop_caches", "3").is_ok();
     let cold = if emptied { "caches emptied" } else { "caches as they were" };
     let tenant = site::tenant();

@@ -1,8 +1,8 @@
-//! A running node: the order in which its parts start and stop.
+//! Node startup and shutdown order.
 //!
-//! First identity and keys, then the cluster (which binds its ports before it touches data),
-//! then telephony (which binds no address before the committed state says so), then the HTTP
-//! interface. They stop in the opposite order, after leadership was handed over.
+//! Identity and keys load first, then the cluster (which binds its ports before it touches data), then telephony (which
+//! binds no address until the committed state assigns it), then the HTTP API. They stop in reverse order, after
+//! leadership has been transferred.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -62,10 +62,10 @@ use tokio::task::JoinHandle;
 
 use crate::peer_service::PeerService;
 
-/// Longest wait for the cluster part to stop.
+/// Maximum wait for the cluster to stop.
 const CLOSING: Duration = Duration::from_millis(1_500);
 
-/// The calls of this node, as the interface sees them.
+/// Exposes this node's telephony to the API.
 struct Calls(Telephony);
 
 #[async_trait]
@@ -172,7 +172,7 @@ impl NodeFacade for Calls {
     async fn find_address_conflict(&self, addresses: Vec<IpAddr>) -> Option<(IpAddr, [u8; 6])> {
         let shared = Arc::clone(self.0.shared());
         let runtime = shared.runtime.clone();
-        // The connection to the kernel that this may open also serves calls.
+        // Run on the telephony runtime, since calls share the kernel socket that this may open.
         let asking = async move { addresses::find_conflict(&shared, &addresses).await };
         runtime.spawn(asking).await.ok().flatten()
     }
@@ -238,15 +238,15 @@ struct Node {
     telephony: Telephony,
     context: Arc<NodeContext>,
     api: JoinHandle<()>,
-    /// Carries the interface and the duties of the office.
+    /// Runs the API and the background jobs.
     side: SideRuntime,
 }
 
-/// Runs a node until SIGTERM or SIGINT. Prints `ready node=…` on standard output when it is
-/// ready. A second signal ends the process at once.
+/// Runs a node until SIGTERM or SIGINT. Prints `ready node=…` to stdout once it is ready. A second signal exits
+/// immediately.
 ///
 /// # Errors
-/// A [`OperatorError`] if a part does not start, or the node is fenced off.
+/// An [`OperatorError`] if a component fails to start, or the node is fenced.
 pub fn run(config: NodeConfig) -> Result<(), OperatorError> {
     let (file, data) = (config.file.clone(), config.data.clone());
     strowger_platform::http_client::proxy::install(config.proxy.clone());
@@ -325,13 +325,13 @@ impl Node {
             });
         }
         if started.is_err() {
-            // The store must be closed before the process ends.
+            // The store must be closed before the process exits.
             close(cluster).await;
         }
         started
     }
 
-    /// Starts the other parts of a node on a running cluster part.
+    /// Starts the remaining components on top of a running cluster.
     async fn serve(
         config: &NodeConfig,
         cluster: Cluster,
@@ -457,11 +457,12 @@ impl Node {
         Ok(Self { cluster, telephony, context, api, side })
     }
 
-    /// Waits until the node is ready, and prints that.
+    /// Waits until the node is ready, then reports it on stdout and to systemd.
     async fn announce(&self, config: &NodeConfig) {
         let mut is_started = false;
         while !self.tell_status() {
-            // Only a command of the operator helps then, and the operator still waits for the start.
+            // A host problem needs an operator command, so report readiness to systemd instead of blocking the service
+            // start.
             if !is_started && self.context.has_host_problem() {
                 systemd::notify_ready();
                 is_started = true;
@@ -478,15 +479,14 @@ impl Node {
         let (id, api) = (config.id, api_url(config, config.listen.address));
         let incarnation = self.cluster.incarnation();
         tracing::info!(node = id, incarnation, version = crate::VERSION, "ready");
-        // Under a service manager nobody may read standard output: ignore errors, the log has the
-        // line too.
+        // Stdout may be closed under a service manager. Ignore errors, since the log has the same line.
         let line = format!("ready node={id} api={api} sip={}\n", sip.join(","));
         let _ = std::io::Write::write_all(&mut std::io::stdout(), line.as_bytes());
         let _ = std::io::Write::flush(&mut std::io::stdout());
         systemd::notify_ready();
     }
 
-    /// Shows the service manager whether the node serves, and why not. Returns whether it does.
+    /// Reports readiness, or the reasons for unreadiness, to the service manager. Returns whether the node is ready.
     fn tell_status(&self) -> bool {
         let why = self.context.unready_reasons();
         if why.is_empty() {
@@ -497,7 +497,7 @@ impl Node {
         false
     }
 
-    /// The URLs at which the command line on this machine reaches the nodes: this one first.
+    /// The API URLs of all nodes for the local CLI, this node first.
     fn urls(&self, config: &NodeConfig) -> Vec<String> {
         let state = self.context.state.read();
         let others = state.nodes.values().filter(|node| node.id.0 != config.id);
@@ -506,7 +506,7 @@ impl Node {
         all.map(|address| api_url(config, address)).collect()
     }
 
-    /// Keeps that status and the file with these URLs up to date, for ever.
+    /// Periodically refreshes the service manager status and the node URL file. Never returns.
     async fn keep_status(&self, config: &NodeConfig) {
         let mut written = Vec::new();
         loop {
@@ -514,7 +514,7 @@ impl Node {
             if urls != written {
                 written.clone_from(&urls);
                 let data = config.data.clone();
-                // The disk may hang. If it is full, commands learn of the other nodes by themselves.
+                // Not awaited, since the disk may hang. If it is full, the CLI discovers the other nodes itself.
                 task::spawn_blocking(move || bootstrap::write_nodes(&data, &urls));
             }
             tokio::time::sleep(limits::STATUS_INTERVAL).await;
@@ -522,9 +522,8 @@ impl Node {
         }
     }
 
-    /// True if this process, whose disk has failed, may end without losing calls: other nodes take
-    /// them over, or there are none, or this node can resume them after its restart. Until then
-    /// their audio goes on.
+    /// Whether the process can exit after a disk failure without losing calls: they fail over to other nodes, there are
+    /// none, or this node can resume them after a restart. Until then their media keeps flowing.
     fn may_end_for_disk(&self, config: &NodeConfig) -> bool {
         let others = {
             let state = self.context.state.read();
@@ -535,16 +534,16 @@ impl Node {
         others || Calls(self.telephony.clone()).call_actors() == 0 || disk::check_writable(&config.data).is_ok()
     }
 
-    /// Waits until this node is fenced off: it was removed from the cluster, its copy of the state
-    /// is wrong, or its disk failed. In the first two cases it will never serve again; its operator
-    /// should learn that, and the end of the process lets the others take over at once. After a
-    /// failure of the disk it may be started again. A node with a corrupt store answers 503 until `strowgerd repair` asks
-    /// for its data directory.
+    /// Waits until this node is fenced and should exit: it was removed from the cluster, its state diverged, or its
+    /// disk failed. In the first two cases it will never serve again; exiting alerts the operator and triggers
+    /// immediate failover. After a disk failure it may be restarted. A node with a corrupt store answers 503 until
+    /// `strowgerd repair` requests its data directory.
     async fn removed(&self, config: &NodeConfig) -> FenceReason {
         let mut events = self.cluster.events();
         loop {
             match self.cluster.fence_reason() {
-                // That it is fenced off is an event. If this listener misses events, it looks at once.
+                // Fencing emits an event. A lagged receiver also returns immediately, so the reason is rechecked either
+                // way.
                 None => drop(events.recv().await),
                 Some(why @ FenceReason::Disk(_)) if self.may_end_for_disk(config) => return why,
                 Some(
@@ -560,7 +559,7 @@ impl Node {
         }
     }
 
-    /// Ends the node, and only then waits for the address hook, which must not delay the failover.
+    /// Stops the node, and only then waits for the address hook, which must not delay the failover.
     async fn shutdown(self) {
         let hook = Arc::clone(&self.telephony.shared().address_hook);
         let ended = tokio::time::timeout(limits::DRAIN_TIMEOUT, self.end()).await;
@@ -571,7 +570,7 @@ impl Node {
         }
     }
 
-    /// Shuts the node down in order.
+    /// Transfers leadership, then stops the components in reverse start order.
     async fn end(self) {
         self.context.ending.store(true, Ordering::Relaxed);
         self.cluster.begin_shutdown();
@@ -595,8 +594,8 @@ impl Node {
     }
 }
 
-/// Starts the interface, the files for phones and the duties beside the calls. All of them run on
-/// `runtime`, where a long list or a large export holds up no call.
+/// Starts the API, phone provisioning and the background jobs. All run on `runtime`, so that a long listing or a large
+/// export cannot stall calls.
 async fn begin_office(
     context: &Arc<NodeContext>,
     config: &NodeConfig,
@@ -630,7 +629,7 @@ fn start_jobs(context: &Arc<NodeContext>, config: &NodeConfig) {
     let smtp = config.mail.clone();
     context.spawn_job("voicemail-mail", move |context| voicemail::run(context, smtp.clone()));
     let smtp = config.mail.clone();
-    // It has to report this node's own fence.
+    // Not `spawn_job`, because it must keep running to report that this node is fenced.
     context.spawn("alarm-mail", move |context| strowger_background::notifications::alarms::run(context, smtp.clone()));
     let smtp = config.mail.clone();
     context.spawn_job("reports", move |context| reports::run(context, smtp.clone()));
@@ -660,7 +659,7 @@ fn start_reporting_feed(context: &Arc<NodeContext>, config: &NodeConfig) {
     }
 }
 
-/// The certificate for HTTPS, which is served everywhere but on loopback.
+/// The HTTPS certificate; `None` on loopback, where the API uses plain HTTP.
 fn certificate(config: &NodeConfig, keyring: Keyring) -> Result<Option<Arc<Certificate>>, OperatorError> {
     let own = config.listen.address;
     if own.is_loopback() {
@@ -670,7 +669,7 @@ fn certificate(config: &NodeConfig, keyring: Keyring) -> Result<Option<Arc<Certi
     made.map(Some).map_err(start_error)
 }
 
-/// The certificate for SIP over TLS, for all names under which phones know the exchange.
+/// The certificate for SIP over TLS, covering every name that phones use to reach the PBX.
 fn certificate_of_sip(
     config: &NodeConfig,
     keyring: Keyring,
@@ -681,25 +680,24 @@ fn certificate_of_sip(
     made.map_err(start_error)
 }
 
-/// Closes the cluster part and the store, on a thread that may block. The log is synced when
-/// the cluster part has stopped; whatever still uses the store after that ends with the
-/// process.
+/// Closes the cluster and the store on a blocking thread. The log is synced once the cluster has stopped; anything that
+/// still uses the store after that exits with the process.
 async fn close(cluster: Cluster) {
     let closing = task::spawn_blocking(move || cluster.close());
     let _ = tokio::time::timeout(CLOSING, closing).await;
 }
 
-/// The cluster settings of a node file, with this program's build.
+/// The cluster settings from a node file, with this binary's build information.
 pub fn cluster_config(config: &NodeConfig) -> ClusterConfig {
     let mut settings = ClusterConfig::new(&config.data, bootstrap::cluster_address(config));
     settings.build.version = crate::VERSION.to_owned();
     settings.build.fingerprint = crate::FINGERPRINT.map(str::to_owned);
     settings.moved.clone_from(&config.moved);
-    // If several nodes share few processors, as in a demonstration, their timers run late.
+    // Timers run late when several nodes share a few CPUs, as in the demo.
     if std::thread::available_parallelism().is_ok_and(|processors| processors.get() < 4) {
         settings.timing = Timing::STARVED;
     }
-    // Leases are only safe if all nodes agree on them, so this is no setting for operators.
+    // Leases are only safe if all nodes use the same timing, so this is not an operator setting.
     if cfg!(debug_assertions) && std::env::var_os("STROWGER_STRETCH_LEASES").is_some() {
         settings.timing = Timing::STRETCHED;
         strowger_cluster::beat::slow_down();
@@ -712,7 +710,7 @@ pub fn cluster_config(config: &NodeConfig) -> ClusterConfig {
     settings
 }
 
-/// Opens the cluster part and the store, on a thread that may block.
+/// Opens the cluster and the store on a blocking thread.
 async fn open(config: &NodeConfig, machine: impl Machine) -> Result<Cluster, OperatorError> {
     let settings = cluster_config(config);
     let opening = task::spawn_blocking(move || Cluster::open(settings, machine));
@@ -757,7 +755,7 @@ fn api_address(config: &NodeConfig) -> SocketAddr {
     SocketAddr::new(config.listen.address, config.listen.api)
 }
 
-/// The signals that end a daemon.
+/// The shutdown signals, SIGTERM and SIGINT.
 struct Signals {
     terminate: Signal,
     interrupt: Signal,

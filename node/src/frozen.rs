@@ -1,5 +1,4 @@
-//! Checks the encodings of rows that only the daemon reads, and of messages between daemons,
-//! against their descriptions in `tests/frozen/`.
+//! Checks the encodings of daemon-only rows and of peer messages against the frozen listings in `tests/frozen/`.
 
 use std::path::Path;
 

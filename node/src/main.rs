@@ -1,4 +1,4 @@
-//! `strowgerd`: reads the command line and the node file, then hands over.
+//! The `strowgerd` entry point: parses the command line and dispatches to the subcommand.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -17,8 +17,8 @@ use strowger_tools::setup::{self, MoveOptions, SetupOptions};
 use strowger_tools::{recover, repair};
 use tikv_jemallocator::Jemalloc;
 
-/// RocksDB uses it as well. Its memtables come and go by tens of megabytes, and glibc's
-/// allocator would keep much of that.
+/// Also used by RocksDB, which allocates and frees memtables of tens of megabytes. glibc's allocator would retain much
+/// of that memory.
 #[global_allocator]
 static ALLOCATOR: Jemalloc = Jemalloc;
 
@@ -147,7 +147,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Prints help and version to standard output, and mistakes with their code.
+/// Prints help and version to stdout, and usage errors to stderr with their error code.
 fn usage(error: &clap::Error) -> ExitCode {
     if !error.use_stderr() {
         // Nothing can be done about a closed standard output.

@@ -24,13 +24,13 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
 
-/// A function that takes in one-way messages; false if it does not understand one.
+/// Handles a one-way peer message. Returns false if it cannot decode it.
 pub type PeerMessageHandler = dyn Fn(&[u8]) -> bool + Send + Sync;
 
-/// Answers the other daemons; give it to [`Cluster::set_handler`].
+/// Handles peer requests; register it with [`Cluster::set_handler`].
 ///
-/// The cluster calls it on the thread that carries agreement, heartbeats and leases. So everything
-/// that takes time, or waits for the replicated state, runs on the daemon's own threads.
+/// The cluster calls it on the thread that runs consensus, heartbeats and leases, so anything that is slow or waits for
+/// the replicated state is spawned on the daemon's runtime.
 pub struct PeerService {
     own: Weak<Self>,
     cluster: Cluster,
@@ -50,8 +50,8 @@ pub struct PeerService {
 type Answering<'a> = Pin<Box<dyn Future<Output = Result<Vec<u8>, String>> + Send + 'a>>;
 
 impl PeerService {
-    /// A service with these blobs that works on the runtime of its caller, and tells when this
-    /// certificate ends. It and the cluster refer to each other: both live as long as the daemon.
+    /// Creates a service that serves `blobs`, reports the expiry of `certificates` and runs on the current runtime. It
+    /// forms a reference cycle with the cluster, so both live as long as the daemon.
     pub fn new(cluster: &Cluster, blobs: Arc<Blobs>, certificates: Certificates) -> Arc<Self> {
         Arc::new_cyclic(|own| Self {
             own: own.clone(),
@@ -70,8 +70,8 @@ impl PeerService {
         })
     }
 
-    /// Sets the receiver of one-way messages, which takes them in order. Only the first call counts.
-    /// Earlier messages are dropped, like datagrams.
+    /// Sets the handler of one-way messages, which receives them in order. Later calls are ignored. Messages that
+    /// arrive earlier are dropped, like datagrams.
     pub fn set_message_handler(&self, take: Arc<PeerMessageHandler>) {
         let (queue, waiting) = mpsc::channel::<(NodeNumber, Vec<u8>)>(limits::MESSAGES_WAITING);
         if self.messages.set(queue).is_err() {
@@ -86,37 +86,37 @@ impl PeerService {
         });
     }
 
-    /// Sets the recordings of this node. Only the first call counts. Before it, none are here.
+    /// Sets the recording store; recording requests fail until then. Later calls are ignored.
     pub fn set_recordings(&self, recordings: Arc<Recordings>) {
         let _ = self.recordings.set(recordings);
     }
 
-    /// Sets the voices of this node. Only the first call counts. Before it, no sound of a text is kept.
+    /// Sets the TTS engine; TTS audio from peers is not cached until then. Later calls are ignored.
     pub fn set_tts(&self, voices: Arc<TtsEngine>) {
         let _ = self.voices.set(voices);
     }
 
-    /// Sets the signalling of this node. Only the first call counts. Before it, no SIP message is shown.
+    /// Sets the SIP endpoint; SIP traces are empty until then. Later calls are ignored.
     pub fn set_signalling(&self, endpoint: Endpoint) {
         let _ = self.signalling.set(endpoint);
     }
 
-    /// Sets the reporting database of this node. Only the first call counts.
+    /// Sets the reporting database. Later calls are ignored.
     pub fn set_analytics(&self, analytics: Arc<Analytics>) {
         let _ = self.analytics.set(analytics);
     }
 
-    /// Moves attachment transfers to this runtime, away from SIP. Only the first call counts.
+    /// Moves attachment transfers to this runtime, away from SIP. Later calls are ignored.
     pub fn set_background(&self, runtime: Handle) {
         let _ = self.background.set(runtime);
     }
 
-    /// Sets the actors of this node. Only the first call counts.
+    /// Sets the actor host. Later calls are ignored.
     pub fn set_actors(&self, host: Arc<ActorHost>) {
         let _ = self.actors.set(host);
     }
 
-    /// Does something with the recordings of this node, on a thread that may block.
+    /// Runs `work` on this node's recordings, on a blocking thread.
     async fn recorded<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Recordings) -> T + Send + 'static,
@@ -164,7 +164,7 @@ impl PeerService {
             }
             PeerRequest::Ladder(threads) => {
                 let endpoint = self.signalling.get().cloned();
-                // Many long texts are looked through.
+                // This searches many long messages, so keep it off the async threads.
                 let reading = task::spawn_blocking(move || endpoint.map(|endpoint| endpoint.traced_messages(&threads)));
                 let carried = reading.await.map_err(|why| why.to_string())?;
                 encoding::encode(&SipMessages(carried.unwrap_or_default()))
@@ -193,7 +193,7 @@ impl PeerHandler for PeerService {
                 _ => Err("no such service".to_owned()),
             }
         });
-        // When nobody waits for the answer any more, the work ends.
+        // Abort the task if the caller drops the response future.
         let work = AbortOnDropHandle::new(work);
         Box::pin(async move { work.await.unwrap_or_else(|why| Err(why.to_string())) })
     }

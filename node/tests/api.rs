@@ -1,4 +1,4 @@
-//! The interface over real HTTP and WebSocket, on a cluster of one node.
+//! API tests over real HTTP and WebSocket connections, on a single-node cluster.
 
 mod access;
 mod appointments;
@@ -67,7 +67,7 @@ use tokio::net::TcpStream;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 
-/// The rest of a node, which does nothing but speak and look things up, and says whether the disks have room.
+/// A stub for the rest of the node. It provides only TTS, lookups and a disk space flag.
 struct Still(Arc<TtsEngine>, Arc<AtomicBool>, Arc<Lookups>);
 
 impl NodeFacade for Still {
@@ -237,7 +237,7 @@ impl Reader {
         }
     }
 
-    /// Reads events until one is of this type.
+    /// Skips events until one of this type arrives.
     async fn until(&mut self, kind: &str) -> Value {
         loop {
             let event = self.event().await;
@@ -289,7 +289,7 @@ async fn health_tells_that_signalling_hangs() {
             let told = text.contains("signalling and call processing have been stalled");
             assert_eq!((found, told), (status, age_s > 0), "{path}: {text}");
         }
-        // `strowger doctor` looks there.
+        // `strowger doctor` reads this endpoint.
         let nodes = bench.get("/v1/nodes").await;
         assert_eq!(text_at(&nodes, "/0/state"), state);
     }
@@ -341,7 +341,7 @@ async fn a_site_is_checked_shown_applied_and_rolled_back() {
     let (_, second, _) = bench.ask("POST", "/v1/site", Some(&upload(&changed, &[], false))).await;
     assert_eq!(second.pointer("/diff"), Some(&json!(["~ queue main: ring_s 15 → 20"])));
     assert_eq!(second.pointer("/generated"), Some(&json!([])), "secrets stay");
-    // Without a version, the one before.
+    // Without a version, rolls back to the previous one.
     let back = json!({});
     let (_, third, _) = bench.ask("POST", "/v1/site/rollback", Some(&back)).await;
     assert_eq!(third.pointer("/version"), Some(&json!(3)));
@@ -579,7 +579,7 @@ async fn site_is_applied_again_without_its_folder() {
     let (status, _, told) = bench.ask("POST", "/v1/site", Some(&site)).await;
     assert!(status == 422 && told.contains("telco.secret"), "{told}");
 
-    // A trunk that loses its account gets it back with its password.
+    // Rolling back restores a trunk's removed account along with its password.
     let (before, _) = text.split_once("auth = ").expect("an account");
     let peer = format!(
         "{before}auth = \"ip\"\ndestinations = [\"sip:127.0.0.50:5070\"]\n\
@@ -616,7 +616,7 @@ async fn busy_task_does_not_take_its_pause_for_a_lost_majority() {
     let bench = bench().await;
     let mut lost = std::pin::pin!(bench.context.until_quorum_lost());
     assert!(futures_util::poll!(&mut lost).is_pending());
-    // So long a task may need to encode a large change, and meanwhile it does not look.
+    // A task can block this long while encoding a large change, without polling.
     std::thread::sleep(strowger_platform::limits::MAJORITY_WAIT * 2);
     assert!(futures_util::poll!(&mut lost).is_pending());
     bench.context.stop.cancel();

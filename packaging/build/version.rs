@@ -1,4 +1,4 @@
-//! The version of a build, shared by the build scripts of both programs.
+//! The build version, shared by the build scripts of both binaries.
 
 use std::path::Path;
 use std::process::Command;

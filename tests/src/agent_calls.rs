@@ -1,20 +1,20 @@
-//! The calls of many agents that one SIPp plays, read from its log of messages.
+//! Reconstructs the calls of SIPp-simulated agents from SIPp's message log.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The time that an agent was free before the next call.
+/// An agent's idle time between two calls.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Gap {
-    /// When the next INVITE arrived, in seconds since 1970.
+    /// When the next INVITE arrived, in Unix seconds.
     pub at: f64,
     /// Seconds since the end of the previous call.
     pub seconds: f64,
 }
 
-/// A second call arrived at an agent who had one already.
+/// A call offered to an agent who was already on one.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Double {
-    /// The time, in seconds since 1970.
+    /// When it arrived, in Unix seconds.
     pub at: f64,
     /// The agent.
     pub agent: String,
@@ -25,14 +25,14 @@ pub struct Double {
 pub struct AgentCalls {
     /// The time from each agent's BYE to the next INVITE for that agent.
     pub gaps: Vec<Gap>,
-    /// Calls that arrived at an agent who had a call.
+    /// Calls offered to a busy agent.
     pub doubles: Vec<Double>,
-    /// INVITEs, without repetitions.
+    /// INVITEs, excluding retransmissions.
     pub offers: usize,
 }
 
 impl AgentCalls {
-    /// Reads the log of [`crate::sipp::Running::messages`].
+    /// Parses the log of [`crate::sipp::Running::messages`].
     pub fn read(messages: &str) -> Self {
         let mut agent_calls = Self::default();
         let mut agent_of: BTreeMap<&str, &str> = BTreeMap::new();
@@ -53,7 +53,7 @@ impl AgentCalls {
                     continue;
                 };
                 if agent_of.insert(call, agent).is_some() {
-                    // A repetition: the first one counts.
+                    // A retransmission.
                     continue;
                 }
                 agent_calls.offers += 1;
@@ -82,7 +82,7 @@ impl AgentCalls {
     }
 }
 
-/// The value below which this share of the values lies; NaN without any.
+/// The `q` quantile of `values`; NaN if there are none.
 pub fn quantile(values: &[f64], share: f64) -> f64 {
     let mut sorted = values.to_vec();
     sorted.sort_by(f64::total_cmp);

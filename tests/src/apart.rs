@@ -1,10 +1,7 @@
-//! A cluster on machines that cannot have each other's addresses: each node has a network
-//! namespace and exactly one service address. The phones are with the test in one more
-//! namespace, on the same bridge. Links can be cut in one or both directions, and machines can
-//! fall silent (see `faults`).
+//! A cluster with one network namespace and one fixed service address per node. The test and its phones run in another
+//! namespace on the same bridge. Links can be cut in one or both directions, and nodes can be frozen (see `faults`).
 //!
-//! This needs the rights to make namespaces. Without them [`Apart::start`] reports the
-//! test as skipped.
+//! Creating namespaces needs root. Without it, [`NetnsCluster::start`] reports the test as skipped.
 
 mod faults;
 pub mod machine;
@@ -29,15 +26,14 @@ use crate::process::{Process, run_to_completion, use_production_leases};
 use crate::programs::ip;
 use crate::{programs, tone};
 
-/// Nodes, by number from 1, unless a test says otherwise.
+/// The default cluster size. Nodes are numbered from 1.
 const NODES: u8 = 3;
-/// Host parts of the phones' addresses: the first, or others that a test cuts off from some
-/// nodes.
+/// Last octets of the phones' addresses. Tests use the first, unless they partition some phones from some nodes.
 const PHONES: RangeInclusive<u8> = 100..=119;
-/// The network of all phones, without any node: a trusted source.
+/// The phones' subnet, which excludes the nodes and is a trusted source.
 const PHONES_NET: &str = "127.73.0.96/27";
 
-/// The common prefix of the namespaces' names.
+/// The prefix of all namespace names.
 const PREFIX: &str = "strowger-apart-";
 
 /// A running cluster.
@@ -45,51 +41,51 @@ pub struct Apart {
     folder: TempDir,
     name: String,
     nodes: Vec<Option<Process>>,
-    /// The id of the node on each machine. At first it is the machine's number.
+    /// The node ID on each machine, initially the machine's number.
     ids: Vec<u64>,
-    /// The folder of the programs on each machine.
+    /// The binary directory of each machine.
     programs: Vec<PathBuf>,
     token: String,
-    /// The own address of each machine.
+    /// Maps a machine's number to its address.
     address_of: fn(u8) -> IpAddr,
 }
 
-/// The address of the phones.
+/// The phones' default address.
 pub fn phones() -> IpAddr {
     phones_at(0)
 }
 
-/// Another address of the phones, by number from 0 to 19.
+/// One of the phones' addresses, numbered 0 to 19.
 pub fn phones_at(number: u8) -> IpAddr {
     let last = PHONES.start() + number;
     assert!(PHONES.contains(&last), "there are no phones at {last}");
     IpAddr::from([127, 73, 0, last])
 }
 
-/// The service address of a node, by number. It has only this one.
+/// The fixed service address of node `number`.
 pub fn service(number: u8) -> SocketAddr {
     SocketAddr::from(([127, 73, 0, number], 5060))
 }
 
-/// A service address that belongs to no node: each node may hold any of them.
+/// A floating service address, which any node may hold.
 pub fn moving(number: u8) -> SocketAddr {
     SocketAddr::from(([127, 73, 0, 10 + number], 5060))
 }
 
 impl Apart {
-    /// Starts the cluster with this site. The calling thread moves into a network of its own first:
-    /// its phones, and those of threads it starts, are at [`phones`]. `None`, with a message, if
-    /// namespaces cannot be made.
+    /// Starts the cluster with this site. The calling thread first moves into a new network namespace, where its phones
+    /// and those of its child threads use [`phone_ip`]. Reports a skip and returns `None` if namespaces cannot be
+    /// created.
     pub fn start(site: &str, passwords: &str) -> Option<Self> {
         Self::start_many(NODES, site, passwords)
     }
 
-    /// The same with this many nodes.
+    /// As [`Self::start`], with this many nodes.
     pub fn start_many(nodes: u8, site: &str, passwords: &str) -> Option<Self> {
         Self::start_programs(&programs::folder(), nodes, site, passwords)
     }
 
-    /// The same with the daemon of this folder.
+    /// As [`Self::start_with_nodes`], with the binaries in `bin_dir`.
     pub fn start_programs(folder_of_programs: &Path, nodes: u8, site: &str, passwords: &str) -> Option<Self> {
         let mut cluster = Self::new(folder_of_programs, nodes, |number| service(number).ip());
         if let Err(why) = make_network(&cluster.name, nodes) {
@@ -175,8 +171,7 @@ impl Apart {
         });
     }
 
-    /// Waits until every running node holds its own address, after all address changes that had to
-    /// be tried.
+    /// Waits until address assignment has settled, with every running node holding its own address or a floating one.
     pub fn wait_at_home(&self) {
         eventually(DEADLINE, "each node holds its own address", || {
             let nodes = self.any_api().list("/v1/nodes")?;
@@ -193,18 +188,18 @@ impl Apart {
         });
     }
 
-    /// The numbers of the nodes.
+    /// The node numbers.
     pub fn numbers(&self) -> RangeInclusive<u8> {
         1..=u8::try_from(self.nodes.len()).expect("made with a small number of nodes")
     }
 
-    /// The nodes whose process exists, whether it runs or is stopped.
+    /// The nodes that have a process, including frozen ones.
     pub fn running(&self) -> impl Iterator<Item = u8> {
         let runs = |number: &u8| self.nodes[at(*number)].is_some();
         self.numbers().filter(runs)
     }
 
-    /// The process id of a running node.
+    /// The PID of a running node.
     pub fn process(&self, number: u8) -> u32 {
         self.node(number).pid().as_raw().cast_unsigned()
     }
@@ -217,8 +212,7 @@ impl Apart {
         namespace(&self.name, number)
     }
 
-    /// Waits until every node runs, is up, holds its own address, is leader or follower with
-    /// nothing left to apply, and serves.
+    /// Waits until every node is up, holds its address, has applied the whole log and reports ready.
     pub fn wait_caught_up(&self) {
         self.wait_at_home();
         for number in self.numbers() {
@@ -242,12 +236,12 @@ impl Apart {
         self.numbers().find(|number| self.id(*number) == id)
     }
 
-    /// A file in the cluster's folder, which also has the sounds that sites use.
+    /// A path in the cluster's directory, which also holds the site's audio files.
     pub fn file(&self, name: &str) -> PathBuf {
         self.folder.path().join(name)
     }
 
-    /// The admin token, in a place where it survives the deletion of a node's data.
+    /// A copy of the admin token that survives the deletion of a node's data.
     fn token_file(&self) -> PathBuf {
         self.folder.path().join("admin.token")
     }
@@ -256,7 +250,7 @@ impl Apart {
         self.file(&format!("n{number}"))
     }
 
-    /// The daemon in a node's namespace.
+    /// A `strowgerd` command in a node's namespace.
     fn daemon_command(&self, number: u8, words: &[&str]) -> Command {
         let mut command = Command::new("ip");
         command
@@ -273,37 +267,35 @@ impl Apart {
         assert_eq!(code, 0, "strowgerd {}: {out}{err}", words.join(" "));
     }
 
-    /// How many sound files a node has.
+    /// The number of audio files in a node's blob store.
     pub fn sounds(&self, number: u8) -> usize {
         let list = |folder: PathBuf| std::fs::read_dir(folder).into_iter().flatten().flatten();
         let blobs = list(self.node_folder(number).join("data/blobs"));
         blobs.flat_map(|folder| list(folder.path())).count()
     }
 
-    /// From its next start on, a node runs the daemon in this folder.
+    /// Makes a node use the binaries in `dir` from its next start.
     pub fn install(&mut self, number: u8, folder: &Path) {
         folder.clone_into(&mut self.programs[at(number)]);
     }
 
-    /// The daemon that a node runs now.
+    /// The path of a node's running executable.
     pub fn program(&self, number: u8) -> PathBuf {
         let link = format!("/proc/{}/exe", self.process(number));
         std::fs::read_link(link).expect("a running process has a program")
     }
 
-    /// Starts a node that is expected to end by itself. Returns the exit code (124 if it did not
-    /// end in time), stdout and stderr.
+    /// Runs a node that is expected to exit. Returns the exit code (124 on timeout), stdout and stderr.
     pub fn run_to_its_end(&self, number: u8) -> (i32, String, String) {
         run_to_completion(&self.daemon_command(number, &["run"]))
     }
 
-    /// Starts a node on its data and waits until it serves.
+    /// Starts a node with its existing data and waits until it is ready.
     pub fn run(&mut self, number: u8) {
         self.run_all(&[number]);
     }
 
-    /// Starts nodes with their data and waits until all serve. One alone might have to wait for a
-    /// majority.
+    /// Starts all these nodes before waiting for any to be ready, since readiness needs a quorum.
     pub fn run_all(&mut self, numbers: &[u8]) {
         for number in numbers {
             self.start_again(*number);
@@ -313,7 +305,7 @@ impl Apart {
         }
     }
 
-    /// Removes a dead node from the cluster, and lets a new one join on the same machine.
+    /// Removes a dead node from the cluster, and joins a new one on the same machine.
     pub fn replace(&mut self, number: u8) {
         let name = self.id(number).to_string();
         eventually(DEADLINE, "the dead node is removed", || {
@@ -341,20 +333,20 @@ impl Apart {
         self.run(number);
     }
 
-    /// Kills a node with SIGKILL, and ends the kernel relay of its machine. So sound that is heard afterwards comes from
-    /// the next owner of its call. Returns the time of the signal.
+    /// Kills a node with SIGKILL and removes its kernel relay, so that any later audio comes from the call's new owner.
+    /// Returns the time of the signal.
     pub fn kill(&mut self, number: u8) -> Instant {
         let moment = self.kill_process(number);
         programs::end_kernel_relay("lan", Some(&self.namespace(number)));
         moment
     }
 
-    /// Kills a node with SIGKILL. The kernel of its machine goes on relaying its talks for a moment. Returns the time.
+    /// Kills a node with SIGKILL, and returns the time of the signal. The kernel keeps relaying its calls briefly.
     pub fn kill_process(&mut self, number: u8) -> Instant {
         self.nodes[at(number)].take().expect("the node runs").kill()
     }
 
-    /// Runs an operators' command; exit code, stdout, stderr.
+    /// Runs a CLI command. Returns the exit code, stdout and stderr.
     pub fn command(&self, arguments: &[&str]) -> (i32, String, String) {
         let urls: Vec<String> = self.numbers().map(|number| self.url(number)).collect();
         let mut command = programs::strowger();
@@ -365,7 +357,7 @@ impl Apart {
         programs::run(command.args(arguments))
     }
 
-    /// The addresses of a node's machine on its network.
+    /// The addresses on a node's LAN interface.
     pub fn addresses(&self, number: u8) -> Vec<IpAddr> {
         let mut command = Command::new("ip");
         command.args(["-n", &self.namespace(number), "-j", "address", "show", "dev", "lan"]);
@@ -376,7 +368,7 @@ impl Apart {
         all.filter_map(|address| address["local"].as_str()?.parse().ok()).collect()
     }
 
-    /// The interface of a node.
+    /// An API client for a node.
     pub fn api(&self, number: u8) -> Api {
         let url = self.url(number);
         match self.ca_file().map(std::fs::read) {
@@ -395,12 +387,12 @@ impl Apart {
         (!(self.address_of)(1).is_loopback()).then(|| self.node_folder(1).join("data/ca.pem"))
     }
 
-    /// The interface of a node that runs.
+    /// An API client for any running node.
     pub fn any_api(&self) -> Api {
         self.api(self.running().next().expect("a node runs"))
     }
 
-    /// The node that leads.
+    /// The current leader.
     pub fn leader(&self) -> u8 {
         eventually(DEADLINE, "there is a leader", || {
             let nodes = self.any_api().list("/v1/nodes")?;
@@ -409,7 +401,7 @@ impl Apart {
         })
     }
 
-    /// The events of a node's log, one JSON object for each line.
+    /// A node's log events, one JSON object per line.
     pub fn log(&self, number: u8) -> Vec<Value> {
         let path = self.node_folder(number).join("log/strowgerd.log");
         let text = std::fs::read_to_string(path).unwrap_or_default();
@@ -417,7 +409,7 @@ impl Apart {
         lines.filter_map(|line| serde_json::from_str(line).ok()).collect()
     }
 
-    /// Log events named `panic`, over all nodes.
+    /// The `panic` log events of all nodes.
     pub fn panics(&self) -> Vec<Value> {
         let all = self.numbers().flat_map(|number| self.log(number));
         all.filter(|event| event.to_string().contains("\"panic\"")).collect()
@@ -446,7 +438,7 @@ fn at(number: u8) -> usize {
     usize::from(number) - 1
 }
 
-/// A unique name that shows to which test program the cluster belongs.
+/// A unique name that contains the PID of the test process.
 fn cluster_name() -> String {
     static SERIAL: AtomicU32 = AtomicU32::new(0);
     let serial = SERIAL.fetch_add(1, Ordering::Relaxed);
@@ -457,7 +449,7 @@ fn namespace(cluster: &str, number: u8) -> String {
     format!("{cluster}-{number}")
 }
 
-/// Deletes the namespaces of test programs that were killed.
+/// Deletes namespaces leaked by killed test processes.
 pub(crate) fn clear_up() {
     let names = std::fs::read_dir("/run/netns").into_iter().flatten();
     let names = names.flatten().filter_map(|entry| entry.file_name().into_string().ok());
@@ -475,7 +467,7 @@ pub(crate) fn isolate_thread() -> Result<(), String> {
     unshare(CloneFlags::CLONE_NEWNET).map_err(|error| error.to_string())
 }
 
-/// A bridge in a network of this thread's own, with a namespace for each node.
+/// Moves this thread into a new namespace with a bridge, and attaches one namespace per node.
 fn make_network(cluster: &str, nodes: u8) -> Result<(), String> {
     isolate_thread()?;
     go_local("")?;
@@ -498,8 +490,7 @@ fn make_network(cluster: &str, nodes: u8) -> Result<(), String> {
     Ok(())
 }
 
-/// Allows 127.0.0.0/8 on normal interfaces, so that machines can have these addresses. The HTTP
-/// interface is without TLS only on them.
+/// Makes 127.0.0.0/8 routable on ordinary interfaces, because the API is served without TLS only on those addresses.
 fn go_local(name: &str) -> Result<(), String> {
     let within = if name.is_empty() { String::new() } else { format!("-n {name} ") };
     ip(&format!("{within}link set lo up"))?;
@@ -508,11 +499,11 @@ fn go_local(name: &str) -> Result<(), String> {
     if name.is_empty() {
         return std::fs::write(SWITCH, "1").map_err(|error| format!("{SWITCH}: {error}"));
     }
-    // A program sees the settings of the namespace in which it runs.
+    // Network sysctls are per namespace.
     ip(&format!("netns exec {name} sysctl -q -w net.ipv4.conf.all.route_localnet=1"))
 }
 
-/// Runs `act` in a named network namespace. Its sockets, threads and processes stay there.
+/// Runs `action` in a named network namespace. The sockets, threads and processes that it creates stay there.
 pub(crate) fn in_namespace<T: Send>(name: &str, act: impl FnOnce() -> T + Send) -> T {
     let path = format!("/run/netns/{name}");
     let there = File::open(path).expect("the namespace is there");

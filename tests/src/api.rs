@@ -1,4 +1,4 @@
-//! The HTTP and WebSocket interface, used from outside.
+//! A black-box client for the HTTP and WebSocket API.
 
 use std::net::TcpStream;
 use std::time::Duration;
@@ -16,7 +16,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(DEADLINE.as_secs() / 2);
 /// The timeout of a connection attempt or health check, which tests use to skip a frozen or vanished node.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// One node's interface.
+/// An API client for one node.
 #[derive(Clone)]
 pub struct Api {
     base: String,
@@ -36,17 +36,17 @@ pub struct Answer {
 }
 
 impl Api {
-    /// The interface at `base` (`http://127.0.0.1:8080`) with a bearer token.
+    /// A client for `base` (`http://127.0.0.1:8080`) with a bearer token.
     pub fn new(base: &str, token: &str) -> Self {
         Self::with_timeout(base, token, REQUEST_TIMEOUT)
     }
 
-    /// The same with another timeout per request.
+    /// As [`Self::new`], with a custom request timeout.
     pub fn with_timeout(base: &str, token: &str, timeout: Duration) -> Self {
         Self::with_tls(base, token, timeout, TlsConfig::default())
     }
 
-    /// An HTTPS interface whose certificate is signed by this CA.
+    /// An HTTPS client that trusts this CA.
     pub fn with_ca(base: &str, token: &str, ca_pem: &[u8]) -> Self {
         let ca = Certificate::from_pem(ca_pem).expect("a PEM certificate");
         let tls = TlsConfig::builder().root_certs(RootCerts::new_with_certs(&[ca]));
@@ -69,12 +69,12 @@ impl Api {
         &self.base
     }
 
-    /// The same interface with another token.
+    /// A clone with another token.
     pub fn with_token(&self, token: &str) -> Self {
         Self { token: token.to_owned(), ..self.clone() }
     }
 
-    /// The same interface with a connection pool of its own.
+    /// A clone with its own connection pool.
     pub fn with_own_connections(&self) -> Self {
         Self::new(&self.base, &self.token)
     }

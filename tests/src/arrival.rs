@@ -1,5 +1,5 @@
-//! Datagrams with the time at which the kernel received them. A test's thread may read them much later on a busy
-//! machine, and that is no delay of the exchange.
+//! Kernel receive timestamps for datagrams. On a busy machine a test thread may read a packet much later, which must
+//! not count as delay in the PBX.
 
 use std::io::IoSliceMut;
 use std::net::{SocketAddr, UdpSocket};
@@ -9,13 +9,13 @@ use std::time::{Duration, Instant, SystemTime};
 use nix::sys::socket::{ControlMessageOwned, MsgFlags, SockaddrStorage, recvmsg, setsockopt, sockopt};
 use nix::sys::time::TimeSpec;
 
-/// Two clocks count as read at the same moment within this time.
+/// The longest gap between two clock reads that still counts as simultaneous.
 const SAME_MOMENT: Duration = Duration::from_millis(1);
 
 /// A datagram that was read into a buffer.
 #[derive(Clone, Copy, Debug)]
 pub struct Arrival {
-    /// Its bytes.
+    /// Its length in bytes.
     pub length: usize,
     /// Its sender.
     pub from: SocketAddr,
@@ -23,12 +23,12 @@ pub struct Arrival {
     pub at: Instant,
 }
 
-/// Asks the kernel to note when datagrams reach this socket.
+/// Enables `SO_TIMESTAMPNS` on the socket.
 pub fn note_times(socket: &UdpSocket) {
     setsockopt(socket, sockopt::ReceiveTimestampns, &true).expect("Linux has this option");
 }
 
-/// Reads a datagram; `None` if none comes within the timeout of the socket.
+/// Reads a datagram; `None` on the socket's read timeout.
 pub fn receive(socket: &UdpSocket, buffer: &mut [u8]) -> Option<Arrival> {
     let mut control = nix::cmsg_space!(TimeSpec);
     let mut parts = [IoSliceMut::new(buffer)];
@@ -48,12 +48,12 @@ pub fn receive(socket: &UdpSocket, buffer: &mut [u8]) -> Option<Arrival> {
     })
 }
 
-/// A past time of the wall clock, which the kernel uses, on the monotonic clock.
+/// Converts a past wall-clock time, as the kernel reports it, to the monotonic clock.
 fn instant_of(time: SystemTime) -> Instant {
     loop {
         let now = Instant::now();
         let age = time.elapsed().unwrap_or_default();
-        // If the thread was interrupted between the two clocks, they are read again.
+        // Retry if the thread was preempted between the two clock reads.
         if now.elapsed() < SAME_MOMENT {
             return now.checked_sub(age).unwrap_or(now);
         }
@@ -71,7 +71,7 @@ mod tests {
         let own = socket.local_addr().expect("bound");
         note_times(&socket);
         let unread = Duration::from_millis(100);
-        // The kernel begins to note times a moment after the first socket has asked for it.
+        // The kernel enables timestamping asynchronously after the first socket requests it.
         eventually(DEADLINE, "the wait is not counted", || {
             let sent = Instant::now();
             socket.send_to(b"sound", own).expect("loopback takes it");

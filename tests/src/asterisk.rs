@@ -1,4 +1,4 @@
-//! Another exchange: Asterisk, with the configuration that a test writes.
+//! Runs Asterisk as a peer PBX, with a configuration supplied by the test.
 
 use std::fs::File;
 use std::process::{Child, Command, Stdio};
@@ -9,7 +9,7 @@ use crate::poll::{DEADLINE, within_time};
 use crate::programs;
 use crate::unpacked::Unpacked;
 
-/// The modules that an exchange with phones, trunks and queues needs. Others want files of their own.
+/// The modules needed for phones, trunks and queues. Others would need their own configuration files.
 const MODULES: &[&str] = &[
     "app_dial",
     "app_exec",
@@ -49,12 +49,12 @@ pub struct Asterisk {
 }
 
 impl Asterisk {
-    /// Starts the one of `package` with these configuration files, by name.
+    /// Starts Asterisk from `package` with these configuration files (name, content).
     pub fn start(package: Unpacked, files: &[(&str, String)]) -> Self {
         Self::running(package, files, &["-vvv"])
     }
 
-    /// The same without a line in the log for each step of a call, which takes processor time.
+    /// As [`Self::start`], without verbose dialplan logging, which costs CPU.
     pub fn start_quiet(package: Unpacked, files: &[(&str, String)]) -> Self {
         Self::running(package, files, &[])
     }
@@ -99,23 +99,23 @@ impl Asterisk {
         asterisk
     }
 
-    /// The id of its process.
+    /// Its PID.
     pub fn process(&self) -> u32 {
         self.child.id()
     }
 
-    /// Runs a command of its console. Returns what it printed.
+    /// Runs an Asterisk CLI command and returns its output.
     pub fn command(&self, line: &str) -> String {
         let mut command = command(&self.package, &self.folder);
         programs::run(command.args(["-r", "-x", line])).1
     }
 
-    /// Replaces a configuration file. It is read when a command says so.
+    /// Replaces a configuration file. It takes effect on the next reload.
     pub fn write(&self, name: &str, text: &str) {
         std::fs::write(self.folder.path().join(name), text).expect("a temporary folder");
     }
 
-    /// Everything that it has logged.
+    /// Its log so far.
     pub fn log(&self) -> String {
         std::fs::read_to_string(self.folder.path().join("log")).unwrap_or_default()
     }
@@ -131,7 +131,7 @@ impl Drop for Asterisk {
     }
 }
 
-/// The program with this folder's configuration.
+/// An `asterisk` command that uses the configuration in `temp_dir`.
 fn command(package: &Unpacked, folder: &TempDir) -> Command {
     let mut command = package.command("usr/sbin/asterisk");
     command.arg("-C").arg(folder.path().join("asterisk.conf"));

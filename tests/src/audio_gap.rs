@@ -14,9 +14,9 @@ use crate::poll::{DEADLINE, eventually};
 pub struct Stream {
     /// The sender of the first packet.
     pub source: IpAddr,
-    /// The longest time between two packets, ms.
+    /// The longest interval between two packets, in ms.
     pub pause_ms: f64,
-    /// When that pause ended, ms after the fault.
+    /// When that gap ended, in ms after the fault.
     pub back_ms: f64,
 }
 
@@ -46,7 +46,7 @@ impl RtpCapture {
         Self { dumpcap, folder }
     }
 
-    /// The streams by destination. `fault` is in seconds since 1970.
+    /// Stops the capture and returns the streams by destination. `fault` is in Unix seconds.
     pub fn finish(mut self, fault: f64) -> BTreeMap<SocketAddr, Stream> {
         let pid = i32::try_from(self.dumpcap.id()).expect("a pid fits");
         kill(Pid::from_raw(pid), Signal::SIGINT).expect("it runs");
@@ -62,7 +62,7 @@ impl Drop for RtpCapture {
     }
 }
 
-/// The streams in a capture that had begun before the fault.
+/// The captured streams that started before the fault.
 fn read(file: &Path, fault: f64) -> BTreeMap<SocketAddr, Stream> {
     let bytes = std::fs::read(file).expect("dumpcap has written it");
     let word = |at: usize| u32::from_ne_bytes(bytes[at..at + 4].try_into().expect("four bytes"));
@@ -72,7 +72,7 @@ fn read(file: &Path, fault: f64) -> BTreeMap<SocketAddr, Stream> {
         other => panic!("no pcap file begins with {other:x}"),
     };
     let mut times: BTreeMap<SocketAddr, (IpAddr, Vec<f64>)> = BTreeMap::new();
-    // The file has a header of 24 bytes, and each frame one of 16: Ethernet, IPv4 and UDP follow.
+    // A 24-byte file header, then records of a 16-byte header followed by Ethernet, IPv4 and UDP.
     let (mut at, mut end) = (24, fault);
     while at < bytes.len() {
         end = f64::from(word(at)) + f64::from(word(at + 4)) / parts_of_second;
@@ -86,7 +86,7 @@ fn read(file: &Path, fault: f64) -> BTreeMap<SocketAddr, Stream> {
     }
     times.retain(|_, (_, times)| times[0] < fault);
     let streams = times.into_iter().filter_map(|(to, (source, mut times))| {
-        // A stream that does not come back is silent until the end.
+        // A stream that never resumes has a gap until the end of the capture.
         times.push(end);
         let pauses = times.windows(2).map(|pair| (pair[1] - pair[0], pair[1]));
         let (pause, back) = pauses.max_by(|one, other| one.0.total_cmp(&other.0))?;

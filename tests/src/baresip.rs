@@ -1,5 +1,4 @@
-//! baresip, a real telephone without a sound card: it plays a tone and records what it
-//! receives.
+//! baresip, a real softphone run without a sound card: it plays a tone and records what it receives.
 
 use std::io::{Read, Write};
 use std::net::{IpAddr, SocketAddr, TcpStream};
@@ -13,9 +12,9 @@ use crate::netstring;
 use crate::poll::{DEADLINE, eventually, within_time};
 use crate::tone;
 
-/// The folder in which Debian installs the modules.
+/// Debian's module directory.
 const MODULES: &str = "/usr/lib/baresip/modules";
-/// Seconds of tone that it can play in one call.
+/// The length of the tone file, in seconds.
 const TONE_S: u32 = 120;
 
 /// A running baresip; killed when dropped.
@@ -28,24 +27,24 @@ pub struct Baresip {
     tokens: u64,
 }
 
-/// The settings of a baresip.
+/// The settings of one baresip instance.
 #[derive(Clone, Debug)]
 pub struct Account<'a> {
-    /// Its own address.
+    /// Its local address.
     pub address: IpAddr,
     /// Its SIP port, 0 for any.
     pub port: u16,
-    /// The server where it registers; `None` for a phone that does not register.
+    /// Its registrar; `None` if it does not register.
     pub server: Option<SocketAddr>,
     /// Its user name.
     pub user: &'a str,
     /// Its password.
     pub password: &'a str,
-    /// `udp`, `tcp` or `tls`. It does not look at the server's certificate.
+    /// `udp`, `tcp` or `tls`. The server's certificate is not verified.
     pub transport: &'a str,
     /// The frequency it sends.
     pub tone_hz: u32,
-    /// Whether it answers by itself.
+    /// Whether it answers calls automatically.
     pub answers: bool,
 }
 
@@ -55,7 +54,7 @@ impl Baresip {
         Self::start_as(account, false)
     }
 
-    /// The same for a phone that encrypts its sound if the far end can do that (SRTP).
+    /// As [`Self::start`], with optional SRTP.
     pub fn start_encrypted(account: &Account<'_>) -> Self {
         Self::start_as(account, true)
     }
@@ -90,7 +89,7 @@ impl Baresip {
         Self { child, folder, control, buffer: Vec::new(), seen: Vec::new(), tokens: 0 }
     }
 
-    /// Sends a command of its menu, and returns the text of the answer.
+    /// Sends a menu command and returns the response text.
     pub fn command(&mut self, name: &str, parameters: &str) -> String {
         self.tokens += 1;
         let token = self.tokens.to_string();
@@ -118,7 +117,7 @@ impl Baresip {
         self.command("hold", "");
     }
 
-    /// Ends the hold.
+    /// Resumes a held call.
     pub fn resume(&mut self) {
         self.command("resume", "");
     }
@@ -135,8 +134,7 @@ impl Baresip {
         within_time(within, || self.events().iter().any(|seen| seen == kind).then_some(())).is_some()
     }
 
-    /// Waits until its account is registered. The event may have come before this end listened, so
-    /// its log counts as well.
+    /// Waits until the account is registered. The event may predate the control connection, so the log is checked too.
     pub fn registers(&mut self, within: Duration) -> bool {
         let log = self.folder.path().join("log");
         within_time(within, || {
@@ -148,13 +146,13 @@ impl Baresip {
         .is_some()
     }
 
-    /// Forgets the events so far.
+    /// Discards the events so far.
     pub fn forget(&mut self) {
         self.read();
         self.seen.clear();
     }
 
-    /// Its recordings of the other end: files, oldest first.
+    /// Its recordings of the far end, oldest first.
     pub fn recordings(&self) -> Vec<PathBuf> {
         let mut files: Vec<PathBuf> = std::fs::read_dir(self.folder.path().join("heard"))
             .expect("made at the start")
@@ -166,7 +164,7 @@ impl Baresip {
         files
     }
 
-    /// How many tenths of a second of a tone are in all recordings.
+    /// The number of 100 ms windows that contain the tone, across all recordings.
     pub fn tenths_of(&self, hz: u32) -> usize {
         self.recordings()
             .iter()
@@ -175,14 +173,14 @@ impl Baresip {
             .sum()
     }
 
-    /// How many tenths of a second of all recordings are not silent.
+    /// The number of non-silent 100 ms windows, across all recordings.
     pub fn loud_tenths(&self) -> usize {
         let sounds = self.recordings();
         let sounds = sounds.iter().filter_map(|path| tone::read_wav(path));
         sounds.map(|(rate, samples)| tone::loud_stretches(&samples, rate)).sum()
     }
 
-    /// The bits per second that it last sent and received, from a line that it prints every 3 s.
+    /// Its latest send and receive bit rates, from the status line that it prints every 3 s.
     pub fn bit_rates(&self) -> Option<(u32, u32)> {
         let log = self.log();
         let (sent, received) = log.rsplit("audio=").next()?.split_once('/')?;
@@ -190,14 +188,14 @@ impl Baresip {
         Some((sent.parse().ok()?, received.parse().ok()?))
     }
 
-    /// Its log, for messages of tests.
+    /// Its log, for assertion messages.
     pub fn log(&self) -> String {
         std::fs::read_to_string(self.folder.path().join("log")).unwrap_or_default()
     }
 
     fn read(&mut self) {
         let mut chunk = [0u8; 4_096];
-        // Read everything that is there: the read times out after 50 ms.
+        // Drain the socket; the read times out after 50 ms.
         while let Ok(length) = self.control.read(&mut chunk) {
             if length == 0 {
                 break;
@@ -217,7 +215,7 @@ impl Drop for Baresip {
     fn drop(&mut self) {
         if std::thread::panicking() {
             let log = self.log();
-            // The log has the messages it sent and received. Leave out its running display.
+            // The log includes the SIP trace. Skip the periodic status line.
             for line in log.lines().filter(|line| !line.contains("(bit/s)")) {
                 eprintln!("baresip: {line}");
             }

@@ -1,8 +1,8 @@
-//! Places of phones and carriers with a network of their own: on a bridge, behind a NAT, or behind a
-//! filter that accepts one address only.
+//! Separate hosts for phones and carriers: on a bridge, behind a NAT, or behind a firewall that accepts a single source
+//! address.
 //!
-//! Each is a network namespace connected to that of the calling thread, which is the router or
-//! has the bridge of [`crate::apart`] or [`crate::machines`].
+//! Each is a network namespace connected to that of the calling thread, which acts as the router or holds the bridge of
+//! [`crate::netns_cluster`] or [`crate::machines`].
 
 use std::fs::File;
 use std::net::IpAddr;
@@ -13,7 +13,7 @@ use nix::sched::{CloneFlags, setns};
 
 use crate::programs::{self, ip};
 
-/// A network namespace of its own, deleted when dropped.
+/// A network namespace, deleted on drop.
 pub struct Behind {
     name: String,
     address: IpAddr,
@@ -23,9 +23,8 @@ pub struct Behind {
 static SERIAL: AtomicU32 = AtomicU32::new(0);
 
 impl Behind {
-    /// A home network. Its router is the calling thread's network, and appears outside as
-    /// `outside`: each flow from inside gets a port there, through which only its own destination
-    /// can answer.
+    /// A host behind a home NAT. The calling thread's namespace is the router, with the address `public`. Each outbound
+    /// flow gets a port there, which accepts replies only from that flow's destination.
     ///
     /// # Errors
     /// The error text of `ip` or `nft`.
@@ -60,7 +59,7 @@ impl Behind {
         Self::open(name, address)
     }
 
-    /// The same, but it accepts packets only from `only`.
+    /// As [`Self::on_bridge`], but it accepts packets only from `allowed`.
     ///
     /// # Errors
     /// The error text of `ip` or `nft`.
@@ -82,12 +81,12 @@ impl Behind {
         Ok(Self { name, address, inside })
     }
 
-    /// The address inside.
+    /// The host's address inside its namespace.
     pub fn address(&self) -> IpAddr {
         self.address
     }
 
-    /// Runs `act` inside. The sockets, threads and programs that it starts stay inside.
+    /// Runs `action` in the namespace. The sockets, threads and processes that it creates stay there.
     pub fn enter<T>(&self, act: impl FnOnce() -> T) -> T {
         let outside = File::open("/proc/thread-self/ns/net").expect("a thread has a network");
         setns(&self.inside, CloneFlags::CLONE_NEWNET).expect("who made it may enter");
@@ -103,7 +102,7 @@ impl Drop for Behind {
     }
 }
 
-/// A namespace that has `wan` inside, connected to a link of the returned name outside.
+/// Creates a namespace with a veth interface `wan`. Returns its name, the outer veth's name and a serial number.
 fn make() -> Result<(String, String, u8), String> {
     let serial = SERIAL.fetch_add(1, Ordering::Relaxed);
     let serial = u8::try_from(serial).map_err(|_| "too many networks".to_owned())?;
@@ -111,14 +110,14 @@ fn make() -> Result<(String, String, u8), String> {
     let link = format!("behind{serial}");
     ip(&format!("netns add {name}"))?;
     ip(&format!("-n {name} link set lo up"))?;
-    // Here 127.0.0.0/8 is used for machines on a real link, so the loopback must not have it.
+    // 127.0.0.0/8 is used on a real link here, so remove it from loopback.
     ip(&format!("-n {name} address delete 127.0.0.1/8 dev lo"))?;
     ip(&format!("netns exec {name} sysctl -q -w net.ipv4.conf.all.route_localnet=1"))?;
     ip(&format!("link add {link} type veth peer name wan netns {name}"))?;
     Ok((name, link, serial))
 }
 
-/// Turns on a kernel setting of the calling thread's network.
+/// Enables a sysctl in the calling thread's namespace.
 fn switch(name: &str) -> Result<(), String> {
     let path = format!("/proc/sys/{name}");
     std::fs::write(&path, "1").map_err(|error| format!("{path}: {error}"))

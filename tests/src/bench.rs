@@ -48,7 +48,7 @@ pub fn scale_factor() -> f64 {
     size("SCALE", 1.0)
 }
 
-/// Lets the running section finish, but keeps it off the page.
+/// Lets the running section finish, but excludes it from publication.
 pub fn withhold(reason: impl Into<String>) {
     figure::notes().objections.insert(reason.into());
 }

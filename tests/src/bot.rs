@@ -14,7 +14,7 @@ use tokio_tungstenite::tungstenite::{Message, WebSocket, accept_hdr};
 use crate::poll::{DEADLINE, eventually};
 use crate::{g711, tone};
 
-/// The next TCP connection of a node.
+/// Accepts the next TCP connection from a node.
 pub fn incoming(listener: &TcpListener) -> TcpStream {
     listener.set_nonblocking(true).expect("a socket");
     let (stream, _) = eventually(DEADLINE, "a node connects", || listener.accept().ok());
@@ -23,12 +23,12 @@ pub fn incoming(listener: &TcpListener) -> TcpStream {
     stream
 }
 
-/// The µ-law in the body of a `media` message.
+/// The µ-law audio in the body of a `media` message.
 pub fn payload(media: &Value) -> Vec<u8> {
     STANDARD.decode(media["payload"].as_str().expect("a payload")).expect("base64")
 }
 
-/// One stream.
+/// One media stream.
 pub struct Bot<S = TcpStream> {
     /// The connection.
     pub socket: WebSocket<S>,
@@ -79,7 +79,7 @@ impl<S: Read + Write> Bot<S> {
         }
     }
 
-    /// Reads until 400 ms of a track are a tone, or pure silence for `None`.
+    /// Reads until 400 ms of a track contain the tone, or pure silence for `None`.
     pub fn hears(&mut self, track: &str, hz: Option<u32>) {
         eventually(DEADLINE, &format!("{hz:?} Hz on {track}"), || {
             let frames = std::iter::repeat_with(|| self.until("media")).filter(|media| media["track"] == track);
@@ -95,7 +95,7 @@ impl<S: Read + Write> Bot<S> {
         self.socket.send(Message::text(message.to_string())).expect("the stream is open");
     }
 
-    /// Sends µ-law.
+    /// Sends µ-law audio.
     pub fn play(&mut self, audio: &[u8]) {
         self.send("media", json!({"payload": STANDARD.encode(audio)}));
     }

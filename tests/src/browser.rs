@@ -1,7 +1,6 @@
-//! A real browser (Chromium) without a window: opens a page, presses keys, and reads what it shows.
+//! Drives headless Chromium: opens pages, sends input and reads their content.
 //!
-//! `packaging/setup.sh browser` installs it. It is worked over the DevTools protocol, which is JSON over
-//! a WebSocket.
+//! `packaging/setup.sh browser` installs it. It is controlled over the DevTools protocol (JSON over a WebSocket).
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
@@ -31,9 +30,9 @@ const VIOLATIONS: &str = "axe.run().then(({ violations }) => violations
     .filter(({ impact }) => ['serious', 'critical'].includes(impact))
     .map(({ id, nodes }) => [id, nodes[0].html, nodes[0].failureSummary]))";
 
-/// An open page; the browser ends when this is dropped.
+/// An open page; the browser is killed on drop.
 pub struct Browser {
-    /// The process and its profile; `None` for a further tab.
+    /// The process and its profile; `None` for additional tabs.
     process: Option<(Child, TempDir)>,
     /// The page's DevTools URL.
     url: String,
@@ -41,8 +40,7 @@ pub struct Browser {
     asked: u64,
 }
 
-/// Installs the browser if it is missing, and returns its program. `None`, with a message, if this machine
-/// cannot have one.
+/// Installs the browser if it is missing, and returns its path. Reports a skip and returns `None` if it is unavailable.
 pub fn install() -> Option<PathBuf> {
     let mut setup = Command::new(programs::repository().join("packaging/setup.sh"));
     let installed = setup.arg("browser").stderr(Stdio::inherit()).output();
@@ -95,10 +93,10 @@ pub fn serve_page(address: &str, html: &str) -> mpsc::Receiver<String> {
 }
 
 impl Browser {
-    /// Starts the program of [`install`] with a page of this width and height.
+    /// Starts the binary from [`install`] with a window of this width and height.
     pub fn start(program: &Path, (width, height): (u32, u32)) -> Self {
         let profile = tempfile::tempdir().expect("a temporary folder");
-        // The setting "Block third-party cookies".
+        // Enable "Block third-party cookies".
         let settings = profile.path().join("Default");
         std::fs::create_dir(&settings).expect("a writable profile");
         std::fs::write(settings.join("Preferences"), r#"{"profile": {"cookie_controls_mode": 1}}"#)
@@ -108,13 +106,13 @@ impl Browser {
             .args(["--disable-dev-shm-usage", "--no-first-run"])
             .args(["--disable-popup-blocking"])
             .args(["--lang=en", "--remote-debugging-port=0"])
-            // A microphone that beeps, which every page may use.
+            // A fake microphone that beeps, with permission granted to every page.
             .args(["--use-fake-device-for-media-stream"])
             .args(["--use-fake-ui-for-media-stream"])
             .args(["--autoplay-policy=no-user-gesture-required"])
-            // The exchange of a test has no other network, and sound would find no way.
+            // The test cluster is only on loopback, which WebRTC ignores by default.
             .args(["--allow-loopback-in-peer-connection"])
-            // Each exchange of a test has an authority of its own.
+            // Each test cluster has its own CA.
             .args(["--ignore-certificate-errors"])
             .arg(format!("--window-size={width},{height}"))
             .arg(format!("--user-data-dir={}", profile.path().display()))
@@ -141,7 +139,7 @@ impl Browser {
         Self { process, url, socket, asked: 0 }
     }
 
-    /// Opens another tab of the same profile, in a window of its own.
+    /// Opens another tab of the same profile, in a new window.
     #[must_use]
     pub fn new_tab(&mut self) -> Self {
         let target = self.ask("Target.createTarget", &json!({"url": "about:blank", "newWindow": true}));
@@ -163,7 +161,7 @@ impl Browser {
         Self::attach(format!("{base}/{id}"), None)
     }
 
-    /// Gives a command of the DevTools protocol and returns its result.
+    /// Sends a DevTools command and returns its result.
     fn ask(&mut self, method: &str, params: &Value) -> Value {
         self.asked += 1;
         let text = json!({"id": self.asked, "method": method, "params": params}).to_string();
@@ -184,7 +182,7 @@ impl Browser {
         }
     }
 
-    /// Opens an address.
+    /// Navigates to a URL.
     pub fn open(&mut self, url: &str) {
         // Chromium aborts its requests when an interface changes, as in a new network namespace.
         eventually(DEADLINE, "the network is stable", || {
@@ -196,38 +194,38 @@ impl Browser {
 
     /// Reloads the page, and waits for the new document.
     pub fn reload(&mut self) {
-        // Reports a `beforeunload` prompt, which `ask` accepts.
+        // Enables events for a `beforeunload` prompt, which `send_command` accepts.
         self.ask("Page.enable", &json!({}));
         self.run("window.isStale = true; location.reload()");
         eventually(DEADLINE, "the page has reloaded", || (self.run("!window.isStale") == true).then_some(()));
     }
 
-    /// Opens an address, and lets its page connect to any server, whatever its policy says.
+    /// Navigates to a URL, bypassing the page's Content Security Policy.
     pub fn open_without_policy(&mut self, url: &str) {
         self.ask("Page.enable", &json!({}));
         self.ask("Page.setBypassCSP", &json!({"enabled": true}));
         self.open(url);
     }
 
-    /// Runs a line of JavaScript in the page and returns its value.
+    /// Evaluates a JavaScript expression in the page and returns its value.
     pub fn run(&mut self, script: &str) -> Value {
         let params = json!({"expression": script, "returnByValue": true, "awaitPromise": true});
         self.ask("Runtime.evaluate", &params)["result"]["value"].clone()
     }
 
-    /// The text that the page shows.
+    /// The page's visible text.
     pub fn text(&mut self) -> String {
         let text = self.run("document.body?.innerText ?? ''");
         text.as_str().unwrap_or_default().to_owned()
     }
 
-    /// Waits until the page shows `wanted`, and returns all that it shows.
+    /// Waits until the page contains `expected`, and returns its full text.
     pub fn shows(&mut self, within: Duration, wanted: &str) -> String {
         let found = within_time(within, || Some(self.text()).filter(|text| text.contains(wanted)));
         found.unwrap_or_else(|| panic!("the page does not show \"{wanted}\":\n{}", self.text()))
     }
 
-    /// Waits until the first element that matches a CSS selector shows `wanted`.
+    /// Waits until the first match of a CSS selector contains `expected`.
     #[track_caller]
     pub fn shows_in(&mut self, within: Duration, selector: &str, wanted: &str) {
         let script = format!("{}?.innerText", element(selector));
@@ -266,11 +264,11 @@ impl Browser {
         assert_eq!(self.run(VIOLATIONS), json!([]), "axe-core on {name}");
     }
 
-    /// Presses a key: a letter, or `Escape` or `Enter`.
+    /// Presses a key: a character, `Escape` or `Enter`.
     pub fn press(&mut self, key: &str) {
         let is_letter = key.chars().count() == 1;
         let text = is_letter.then_some(key).or((key == "Enter").then_some("\r"));
-        // By this number the browser itself knows a key, such as the one that closes a question.
+        // The browser's built-in handling, such as closing a dialog, needs the virtual key code.
         let number = match key {
             "Escape" => 27,
             "Enter" => 13,
@@ -330,7 +328,7 @@ impl Browser {
         self.ask("Input.insertText", &json!({"text": text}));
     }
 
-    /// Gives the page another size.
+    /// Resizes the viewport.
     pub fn resize(&mut self, (width, height): (u32, u32)) {
         let params = json!({"width": width, "height": height, "deviceScaleFactor": 1,
             "mobile": false});

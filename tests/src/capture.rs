@@ -1,5 +1,4 @@
-//! SIP over UDP as seen on the loopback interface by an independent program: captured by
-//! dumpcap and read by tshark, where these are installed and permitted.
+//! Independent capture of SIP over UDP on loopback, with dumpcap and tshark, where they are installed and permitted.
 
 use std::net::IpAddr;
 use std::process::{Child, Command, Stdio};
@@ -12,7 +11,7 @@ use crate::poll::within_time;
 
 /// How long dumpcap may take to start or stop.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// The fields read of each message.
+/// The tshark fields extracted from each message.
 const FIELDS: [&str; 6] = ["frame.time_epoch", "ip.src", "ip.dst", "sip.Method", "sip.Status-Code", "sip.CSeq.method"];
 
 /// A running capture; stopped when dropped.
@@ -39,7 +38,7 @@ pub struct Sent {
 }
 
 impl Capture {
-    /// Starts to capture UDP from and to `port`; `None` if that is not possible.
+    /// Starts capturing UDP to and from `port`; `None` if that is not possible.
     pub fn start(port: u16) -> Option<Self> {
         let folder = tempfile::tempdir().ok()?;
         let file = folder.path().join("sip.pcapng");
@@ -61,7 +60,7 @@ impl Capture {
 
     /// Stops the capture. Returns all SIP messages in order.
     pub fn finish(mut self) -> Option<Vec<Sent>> {
-        // The last packets arrive within this time.
+        // Let the last packets arrive.
         std::thread::sleep(Duration::from_millis(300));
         self.end();
         let mut tshark = Command::new("tshark");

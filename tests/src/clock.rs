@@ -1,6 +1,5 @@
-//! Another time for the nodes of a cluster: their wall clock is ahead of this machine's, while
-//! durations stay true. A preloaded library replaces the system calls; the machine itself is
-//! not changed.
+//! A fake wall clock for cluster nodes, set ahead of the host's by an `LD_PRELOAD` library. Durations and the host's
+//! own clock are unaffected.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -8,8 +7,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use nix::unistd::Pid;
 
-/// Only the wall clock is changed. Durations that nodes measure stay true. A program whose number is
-/// the name of a file in `CLOCK_LEAPS` is ahead by one more hour for each byte of it.
+/// Offsets only the wall clock, not measured durations. If the directory `CLOCK_LEAPS` has a file named after a
+/// process's PID, each byte in it moves that process ahead by another hour.
 const SOURCE: &str = r#"
 #define _GNU_SOURCE
 #include <stdio.h>
@@ -37,14 +36,14 @@ int clock_gettime(clockid_t clock, struct timespec *at)
 }
 "#;
 
-/// A clock ahead of this machine's.
+/// A clock that runs ahead of the host's.
 #[derive(Clone, Debug)]
 pub struct Clock {
     library: PathBuf,
     ahead_s: u64,
 }
 
-/// A time of the wall clock, UTC.
+/// A wall-clock time in UTC.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Moment {
     /// Seconds since 1970.
@@ -52,7 +51,7 @@ pub struct Moment {
 }
 
 impl Clock {
-    /// A clock that shows `moment` now. Its library is built in `folder`.
+    /// A clock that currently reads `time`. Its library is built in `dir`.
     ///
     /// # Panics
     /// Without a C compiler, or if the time is in the past.
@@ -60,7 +59,7 @@ impl Clock {
         Self::real(folder).moved_to(moment)
     }
 
-    /// A clock that is right until it leaps. Its library is built in `folder`.
+    /// A clock without an offset until [`Self::jump`]. Its library is built in `dir`.
     ///
     /// # Panics
     /// Without a C compiler.
@@ -73,24 +72,24 @@ impl Clock {
         Self { library, ahead_s: 0 }
     }
 
-    /// The same clock, set to `moment`.
+    /// A copy of this clock, set to `time`.
     pub fn moved_to(&self, moment: Moment) -> Self {
         let ahead_s = moment.s.checked_sub(Moment::real().s);
         Self { library: self.library.clone(), ahead_s: ahead_s.expect("a moment to come") }
     }
 
-    /// The present time of this clock.
+    /// This clock's current time.
     pub fn now(&self) -> Moment {
         Moment { s: Moment::real().s + self.ahead_s }
     }
 
-    /// How long it takes until this clock shows `moment`.
+    /// The time remaining until this clock reads `time`.
     pub fn until(&self, moment: Moment) -> std::time::Duration {
         let at = UNIX_EPOCH + std::time::Duration::from_secs(moment.s - self.ahead_s);
         at.duration_since(SystemTime::now()).unwrap_or_default()
     }
 
-    /// The environment variables that give a program this clock.
+    /// The environment variables that make a process use this clock.
     pub fn environment(&self) -> [(String, String); 3] {
         let folder = self.library.parent().unwrap_or(Path::new("/"));
         [
@@ -101,10 +100,10 @@ impl Clock {
         .map(|(name, value)| (name.to_owned(), value))
     }
 
-    /// Lets the clock of one running program leap ahead by so many hours.
+    /// Steps the clock of one running process forward by `hours`.
     ///
     /// # Panics
-    /// If the folder of the library cannot be written.
+    /// If the library's directory is not writable.
     pub fn leap(&self, pid: Pid, hours: usize) {
         let leapt = self.library.with_file_name(pid.to_string());
         std::fs::write(leapt, vec![b'h'; hours]).expect("the folder is writable");
@@ -112,18 +111,18 @@ impl Clock {
 }
 
 impl Moment {
-    /// The present time of this machine's clock.
+    /// The host's current time.
     pub fn real() -> Self {
         let since = SystemTime::now().duration_since(UNIX_EPOCH);
         Self { s: since.expect("after 1970").as_secs() }
     }
 
-    /// The time `s` seconds later.
+    /// The time `secs` seconds later.
     pub fn plus(self, s: u64) -> Self {
         Self { s: self.s + s }
     }
 
-    /// The next full minute, or this one.
+    /// Rounds up to a whole minute.
     pub fn next_minute(self) -> Self {
         Self { s: self.s.div_ceil(60) * 60 }
     }

@@ -1,7 +1,7 @@
 //! A demo cluster of one or three real processes, started and stopped by a test.
 //!
-//! The demo's addresses are fixed (127.0.0.1 to .6), so each cluster has a [`Network`] of its
-//! own. Phones and programs that are to reach it must be started after it, by the same thread.
+//! The demo's addresses are fixed (127.0.0.1 to .6), so each cluster has its own [`Network`]. Phones and clients must
+//! be started after it, from the same thread.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -38,12 +38,12 @@ pub struct Cluster {
     _network: Network,
 }
 
-/// The contents of the line that the daemon prints when it is ready.
+/// The daemon's parsed ready line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ready {
     /// Number of nodes.
     pub nodes: u64,
-    /// The demo's folder.
+    /// The demo directory.
     pub dir: PathBuf,
     /// One URL for each node, in order.
     pub api: Vec<String>,
@@ -54,7 +54,7 @@ pub struct Ready {
 /// Parses `ready nodes=3 dir=DIR api=URL,… sip=ADDR:PORT,…`; `None` for other lines.
 pub fn parse_ready(line: &str) -> Option<Ready> {
     let rest = line.trim_end().strip_prefix("ready ")?;
-    // The folder's name may contain spaces: it ends at ` api=`.
+    // The path may contain spaces, so split at ` api=`.
     let (head, tail) = rest.split_once(" api=")?;
     let (nodes, dir) = head.strip_prefix("nodes=")?.split_once(" dir=")?;
     let (api, sip) = tail.split_once(" sip=")?;
@@ -67,27 +67,28 @@ pub fn parse_ready(line: &str) -> Option<Ready> {
 }
 
 impl Cluster {
-    /// Starts three nodes with a site file of `tests/sites/`.
+    /// Starts three nodes with a site file from `tests/sites/`.
     pub fn start(site: &str) -> Self {
         Self::start_with(site, |_| {})
     }
 
-    /// The same. `prepare` may put further files into the folder to which the site file is copied.
+    /// As [`Self::start`]; `prepare` may add files to the site directory.
     pub fn start_with(site: &str, prepare: impl FnOnce(&Path)) -> Self {
         Self::sized_with(3, site, prepare)
     }
 
-    /// The same. The variables that `prepare` returns are in the environment of the nodes.
+    /// As [`Self::start_with`]; `prepare` returns environment variables for the nodes.
     pub fn start_in(site: &str, prepare: impl FnOnce(&Path) -> Vec<(String, String)>) -> Self {
         Self::start_from(&programs::folder(), site, prepare)
     }
 
-    /// The same with the daemon in the folder `programs`. Commands and restarts use the programs under test.
+    /// As [`Self::start_with_env`], with the daemon from `bin_dir`. CLI commands and restarts use the binaries under
+    /// test.
     pub fn start_from(programs: &Path, site: &str, prepare: impl FnOnce(&Path) -> Vec<(String, String)>) -> Self {
         Self::with_nodes(3, programs, site, prepare)
     }
 
-    /// As [`Cluster::start`] with one node, for tests whose subject is not replication.
+    /// As [`Cluster::start`] with one node, for tests that do not need replication.
     pub fn single(site: &str) -> Self {
         Self::single_with(site, |_| {})
     }
@@ -105,7 +106,7 @@ impl Cluster {
         })
     }
 
-    /// As [`Cluster::start_in`] with this many nodes.
+    /// As [`Cluster::start_with_env`] with this many nodes.
     pub fn sized_in(nodes: u8, site: &str, prepare: impl FnOnce(&Path) -> Vec<(String, String)>) -> Self {
         Self::with_nodes(nodes, &programs::folder(), site, prepare)
     }
@@ -133,14 +134,14 @@ impl Cluster {
         )
     }
 
-    /// The demonstration as it comes, with its sample site and customers, but without phones of its own.
+    /// The stock demo, with its sample site and customers but no simulated phones.
     pub fn sample() -> Self {
         let network = Network::own();
         let folder = tempfile::tempdir().expect("a temporary folder");
         Self::running(network, folder, &[], programs::strowgerd())
     }
 
-    /// The same with its synthetic history. `prepare` returns variables for the environment of the nodes.
+    /// As [`Self::sample`], with synthetic history. `prepare` returns environment variables for the nodes.
     pub fn sample_with_history(nodes: u8, prepare: impl FnOnce() -> Vec<(String, String)>) -> Self {
         let (network, mut daemon) = (Network::own(), programs::strowgerd());
         let folder = tempfile::tempdir().expect("a temporary folder");
@@ -169,17 +170,17 @@ impl Cluster {
         Self { folder, demo, restarted: BTreeMap::new(), ready, token: token.trim().to_owned(), _network: network }
     }
 
-    /// The demo's folder.
+    /// The demo directory.
     pub fn dir(&self) -> PathBuf {
         self.folder.path().join("demo")
     }
 
-    /// The folder with the site file and the files it uses.
+    /// The directory of the site file and the files it references.
     pub fn site_folder(&self) -> PathBuf {
         self.folder.path().join("site")
     }
 
-    /// The contents of the ready line.
+    /// The parsed ready line.
     pub fn ready(&self) -> &Ready {
         &self.ready
     }
@@ -194,23 +195,23 @@ impl Cluster {
         &self.ready.sip
     }
 
-    /// A service address by position, from 0.
+    /// A service address by zero-based index.
     pub fn service(&self, index: usize) -> SocketAddr {
         self.ready.sip[index]
     }
 
-    /// The interface of node `number`, from 1.
+    /// An API client for node `number`, counted from 1.
     pub fn api(&self, number: u64) -> Api {
         let index = usize::try_from(number).expect("small") - 1;
         Api::new(&self.ready.api[index], &self.token)
     }
 
-    /// The interfaces of all nodes, running or not.
+    /// API clients for all nodes, running or not.
     pub fn apis(&self) -> Vec<Api> {
         self.ready.api.iter().map(|base| Api::new(base, &self.token)).collect()
     }
 
-    /// The interface of any node that answers.
+    /// An API client for any live node.
     pub fn any_api(&self) -> Api {
         eventually(DEADLINE, "a node answers", || {
             self.apis().into_iter().find(|api| api.get("/health/live").is_ok_and(|answer| answer.status == 200))
@@ -229,12 +230,12 @@ impl Cluster {
             .unwrap_or_else(|| panic!("phones.csv names no extension {extension}"))
     }
 
-    /// Runs an operators' command for the cluster. Returns exit code, stdout and stderr.
+    /// Runs a CLI command against the cluster. Returns the exit code, stdout and stderr.
     pub fn command(&self, arguments: &[&str]) -> (i32, String, String) {
         programs::run(self.client().args(arguments))
     }
 
-    /// The operators' program with this cluster's addresses and token.
+    /// A CLI command with this cluster's API URLs and admin token.
     pub fn client(&self) -> Command {
         let mut command = programs::strowger();
         command
@@ -243,7 +244,7 @@ impl Cluster {
         command
     }
 
-    /// The same with a new token, created with these options of `strowger token create`.
+    /// As [`Self::client`], with a new token created with these `strowger token create` options.
     pub fn client_as(&self, name: &str, options: &[&str]) -> Command {
         let (code, token, error) = self.command(&[&["token", "create", "--name", name], options].concat());
         assert_eq!(code, 0, "{error}");
@@ -264,28 +265,29 @@ impl Cluster {
         }
     }
 
-    /// The process id of node `number`.
+    /// The PID of node `number`.
     pub fn pid(&self, number: u64) -> Pid {
         let path = self.dir().join(format!("n{number}/pid"));
         let text = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
         Pid::from_raw(text.trim().parse().expect("a pid file holds a number"))
     }
 
-    /// Processor time that all nodes have used so far, in ms. The kernel counts it in steps of 10 ms.
+    /// Total CPU time of all nodes, in ms, at the kernel's 10 ms resolution.
     pub fn cpu_ms(&self) -> f64 {
         let of_node = |number: u64| usage::cpu_ms(self.pid(number));
         (1..=self.ready.nodes).map(of_node).sum()
     }
 
-    /// Kills node `number` with SIGKILL, and ends the kernel relay. So sound that is heard afterwards comes from the next
-    /// owner of its call. Returns the time of the signal.
+    /// Kills node `number` with SIGKILL and removes the kernel relay, so that any later audio comes from the call's new
+    /// owner. Returns the time of the signal.
     pub fn kill(&mut self, number: u64) -> Instant {
         let moment = self.kill_process(number);
         programs::end_kernel_relay("lo", None);
         moment
     }
 
-    /// Kills node `number` with SIGKILL. The kernel goes on relaying its talks for a moment. Returns the time.
+    /// Kills node `number` with SIGKILL, and returns the time of the signal. The kernel keeps relaying its calls
+    /// briefly.
     pub fn kill_process(&mut self, number: u64) -> Instant {
         kill(self.pid(number), Signal::SIGKILL).expect("the node runs");
         let moment = Instant::now();
@@ -298,8 +300,7 @@ impl Cluster {
         kill(self.pid(number), signal).expect("the node runs");
     }
 
-    /// Starts a dead node that is expected to end by itself. Returns the exit code (124 if it did
-    /// not end in time), stdout and stderr.
+    /// Restarts a dead node that is expected to exit. Returns the exit code (124 on timeout), stdout and stderr.
     pub fn run_to_its_end(&self, number: u64, environment: &[(&str, &str)]) -> (i32, String, String) {
         wait_gone(self.pid(number));
         run_to_completion(daemon::command("run", &self.node_file(number)).envs(environment.iter().copied()))
@@ -310,7 +311,7 @@ impl Cluster {
         self.dir().join(format!("n{number}/node.toml"))
     }
 
-    /// Ends node `number` with SIGTERM and waits until its process is gone.
+    /// Stops node `number` with SIGTERM and waits for it to exit.
     pub fn end(&mut self, number: u64) {
         let pid = self.pid(number);
         kill(pid, Signal::SIGTERM).expect("the node runs");
@@ -318,29 +319,28 @@ impl Cluster {
         self.restarted.remove(&number);
     }
 
-    /// Starts a dead node with its data and waits until it serves.
+    /// Restarts a dead node and waits until it is ready.
     pub fn restart(&mut self, number: u64) {
         self.restart_with(number, &[]);
     }
 
-    /// Starts a dead node with its data. Without a majority it does not serve yet.
+    /// Restarts a dead node without waiting for readiness, which needs a quorum.
     pub fn restart_alone(&mut self, number: u64) {
         self.start_again(number, &[]);
     }
 
-    /// The same with these variables in its environment.
+    /// As [`Self::restart`], with these environment variables.
     pub fn restart_with(&mut self, number: u64, environment: &[(&str, &str)]) {
         self.start_again(number, environment);
         self.restarted[&number].wait_ready(number);
     }
 
-    /// Starts all nodes, which must be dead, with their data, and waits until each serves. One
-    /// alone would wait for a majority.
+    /// Restarts all nodes, which must be dead. All are spawned before any is awaited, since readiness needs a quorum.
     pub fn restart_all_with(&mut self, environment: &[(&str, &str)]) {
         self.restart_each_with(|_| environment);
     }
 
-    /// The same with an environment for each node.
+    /// As [`Self::restart_all_with`], with a per-node environment.
     pub fn restart_each_with<'e>(&mut self, environment: impl Fn(u64) -> &'e [(&'e str, &'e str)]) {
         for number in 1..=self.ready.nodes {
             self.start_again(number, environment(number));
@@ -380,14 +380,14 @@ impl Cluster {
         })
     }
 
-    /// The events of a node's log, one JSON object for each line.
+    /// A node's log events, one JSON object per line.
     pub fn log(&self, number: u64) -> Vec<Value> {
         let path = self.dir().join(format!("n{number}/log/strowgerd.log"));
         let text = std::fs::read_to_string(path).unwrap_or_default();
         text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
     }
 
-    /// Log events named `panic`, over all nodes.
+    /// The `panic` log events of all nodes.
     pub fn panics(&self) -> Vec<Value> {
         (1..=self.ready.nodes)
             .flat_map(|number| self.log(number))
@@ -404,7 +404,7 @@ impl Cluster {
         code
     }
 
-    /// True for a node of this cluster. The number in a pid file may have been reused.
+    /// Whether `pid` is a node of this cluster. The PID in a pid file may have been reused.
     fn owns(&self, pid: Pid) -> bool {
         let words = std::fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
         String::from_utf8_lossy(&words).contains(&*self.dir().to_string_lossy())
@@ -416,7 +416,7 @@ impl Cluster {
             let bad: Vec<&Value> = events
                 .iter()
                 .filter(|event| matches!(event["level"].as_str(), Some("ERROR" | "WARN")))
-                // Leave out the library's many messages about an unreachable peer.
+                // Skip openraft's many messages about unreachable peers.
                 .filter(|event| !event["target"].as_str().is_some_and(|t| t.starts_with("openraft")))
                 .collect();
             for event in bad.iter().rev().take(20).rev() {

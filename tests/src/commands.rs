@@ -1,21 +1,21 @@
-//! Commands as `README.md` and the pages below `docs/` give them. The programs use this module in their tests, so
-//! that each reads its own with the parser that users meet.
+//! Extracts the commands shown in `README.md` and under `docs/`, so that each binary's tests can check them against its
+//! real argument parser.
 
 use std::fs;
 use std::path::Path;
 
-/// A command of a page.
+/// A command found in the docs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Documented {
-    /// The page and its line.
+    /// Its `file:line`.
     pub place: String,
-    /// Its words, the program first.
+    /// Its arguments, starting with the program name.
     pub words: Vec<String>,
-    /// It stands in a sentence, where arguments may be left out. Otherwise readers copy it as it is.
+    /// True for inline code, which may omit arguments. Commands in code blocks must work as written.
     pub is_mention: bool,
 }
 
-/// Every command of `program` in the documents.
+/// Every documented command of `program`.
 pub fn documented(program: &str) -> Vec<Documented> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent();
     let root = root.expect("each crate lies in the repository");
@@ -39,11 +39,11 @@ pub fn documented(program: &str) -> Vec<Documented> {
     found
 }
 
-/// The lines of blocks, and what stands between backticks in sentences, each with its line. The latter is a mention.
+/// Every code block line and inline code span, as (line number, code, is inline).
 fn code_of(page: &str) -> Vec<(usize, String, bool)> {
     let mut found = Vec::new();
     let mut is_block = false;
-    // It may go on in the next line.
+    // An inline span may continue on the next line.
     let mut mention: Option<String> = None;
     for (place, line) in (1..).zip(page.replace("\\\n", " ").lines()) {
         if line.trim_start().starts_with("```") {
@@ -74,7 +74,8 @@ fn code_of(page: &str) -> Vec<(usize, String, bool)> {
     found
 }
 
-/// The words of a command of the program; `None` for other text. FILE and the like become 1, and of `a|b` counts a.
+/// The arguments of a `program` command; `None` for other text. Placeholders such as FILE become 1, and `a|b` becomes
+/// `a`.
 fn words(code: &str, program: &str) -> Option<Vec<String>> {
     // Such as `target/release/strowger`, and `ExecStart=/usr/bin/strowgerd` in a unit.
     let first = code.split_whitespace().next()?;
@@ -82,7 +83,7 @@ fn words(code: &str, program: &str) -> Option<Vec<String>> {
     if first.rsplit('/').next() != Some(program) {
         return None;
     }
-    // Tables need the backslash.
+    // Markdown tables escape `|` with a backslash.
     let words = shlex::split(&code.replace("\\|", "|"));
     let words = words.unwrap_or_else(|| panic!("a quote has no end: {code}"));
     let is_own = |word: &String| !["|", ">", "&&", ";"].contains(&word.as_str());

@@ -1,19 +1,19 @@
-//! Gives the exchange some of this machine's processor cores, and the programs that load it others.
+//! CPU affinity, to keep the PBX and the load generators on separate cores.
 
 use nix::sched::{CpuSet, sched_getaffinity, sched_setaffinity};
 use nix::unistd::Pid;
 
-/// The cores that a thread may use. It gets them back when this is dropped.
+/// A thread's original CPU affinity, restored on drop.
 pub struct Cores(CpuSet);
 
 impl Cores {
-    /// Those of this thread.
+    /// Saves the calling thread's affinity.
     pub fn of_this_thread() -> Self {
         Self(sched_getaffinity(own()).expect("the kernel tells"))
     }
 
-    /// Keeps this thread to one of them, counted from 0, and so all threads and programs that it starts from now
-    /// on. False if there are not so many.
+    /// Pins this thread, and so the threads and processes it starts from now on, to the allowed core at zero-based
+    /// `index`. False if there are too few cores.
     pub fn keep_to(&self, number: usize) -> bool {
         let is_ours = |core: &usize| self.0.is_set(*core).unwrap_or(false);
         let Some(core) = (0..CpuSet::count()).filter(is_ours).nth(number) else {
@@ -26,12 +26,11 @@ impl Cores {
 
 impl Drop for Cores {
     fn drop(&mut self) {
-        // They were its own before.
         let _ = sched_setaffinity(own(), &self.0);
     }
 }
 
-/// The calling thread.
+/// PID 0 denotes the calling thread.
 fn own() -> Pid {
     Pid::from_raw(0)
 }

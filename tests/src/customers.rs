@@ -1,4 +1,4 @@
-//! Files of customers to be imported.
+//! Generates customer CSV files for import.
 
 use std::fs::File;
 use std::io::{BufWriter, Write as _};
@@ -10,12 +10,12 @@ pub fn id(n: u64) -> String {
     format!("C{n:07}")
 }
 
-/// The main number of customer `n`, as people in Beijing write it.
+/// The main number of customer `n`, in Beijing local format.
 pub fn number(n: u64) -> u64 {
     20_000_000 + n
 }
 
-/// Writes a file of these customers with two numbers each. Every `bad`th has an invalid number.
+/// Writes these customers with two numbers each. The second number is invalid for multiples of `invalid_every`.
 pub fn write(path: &Path, customers: Range<u64>, bad: u64) {
     let file = File::create(path).expect("a file can be made");
     let mut file = BufWriter::new(file);

@@ -1,4 +1,4 @@
-//! A node started with its node file, without a demonstration.
+//! A node started from its node file, without the demo.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -17,8 +17,8 @@ pub struct Daemon {
     file: PathBuf,
 }
 
-/// Creates `folder` and writes the node file of node `number`, at 127.0.0.`number`. Data and
-/// log are beside it.
+/// Creates `dir` and writes the node file for node `number` at 127.0.0.`number`. Its data and log go in the same
+/// directory.
 pub fn node_file(folder: &Path, number: u64) -> PathBuf {
     std::fs::create_dir_all(folder.join("log")).expect("a temporary folder");
     let file = folder.join("node.toml");
@@ -31,12 +31,12 @@ pub fn node_file(folder: &Path, number: u64) -> PathBuf {
     file
 }
 
-/// Runs a subcommand of the daemon with a node file. Returns exit code, stdout and stderr.
+/// Runs a `strowgerd` subcommand with a node file. Returns the exit code, stdout and stderr.
 pub fn verb(verb: &str, file: &Path, rest: &[&str]) -> (i32, String, String) {
     run_to_completion(command(verb, file).args(rest))
 }
 
-/// A subcommand of the daemon with a node file.
+/// A `strowgerd` subcommand with a node file.
 pub fn command(verb: &str, file: &Path) -> Command {
     let mut command = programs::strowgerd();
     command.arg(verb).arg("--config").arg(file);
@@ -44,26 +44,26 @@ pub fn command(verb: &str, file: &Path) -> Command {
 }
 
 impl Daemon {
-    /// Starts the node of `file` and waits until it serves.
+    /// Starts the node configured in `file` and waits until it is ready.
     pub fn run(file: &Path, number: u64) -> Self {
         Self::run_with(file, number, &[])
     }
 
-    /// The same with these variables in its environment.
+    /// As [`Self::run`], with these environment variables.
     pub fn run_with(file: &Path, number: u64, environment: &[(&str, &str)]) -> Self {
         let mut command = programs::strowgerd();
         command.envs(environment.iter().copied());
         Self::run_by(command, file, number)
     }
 
-    /// The same by this copy of the daemon.
+    /// As [`Self::run`], with a given `strowgerd` command.
     pub fn run_by(mut command: Command, file: &Path, number: u64) -> Self {
         let process = Process::spawn(command.arg("run").arg("--config").arg(file));
         process.wait_ready(number);
         Self { process, number, file: file.to_owned() }
     }
 
-    /// Its interface.
+    /// An API client for the node.
     pub fn api(&self) -> Api {
         let token = self.file.with_file_name("data").join("admin.token");
         let token = std::fs::read_to_string(token).expect("a node has a token");
@@ -80,7 +80,7 @@ impl Daemon {
         self.process.pid()
     }
 
-    /// Its memory in KiB, by its name in the status that the kernel gives, such as `VmRSS`.
+    /// A memory field of `/proc/PID/status`, such as `VmRSS`, in KiB.
     pub fn memory_kib(&self, name: &str) -> Option<u64> {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid())).ok()?;
         let mut lines = status.lines();
@@ -88,7 +88,7 @@ impl Daemon {
         rest.split_whitespace().next()?.parse().ok()
     }
 
-    /// Ends it with SIGTERM. Returns the exit code.
+    /// Stops it with SIGTERM, and returns the exit code.
     pub fn end(mut self) -> Option<i32> {
         self.process.terminate()
     }

@@ -1,5 +1,5 @@
-//! PostgreSQL and MariaDB for one test: on loopback, in a temporary folder, and run by an ordinary user, since
-//! neither wants to be run by root.
+//! Per-test PostgreSQL and MariaDB servers on loopback, in a temporary directory. They run as an unprivileged user,
+//! since both refuse to run as root.
 //!
 //! `packaging/setup.sh databases` installs them.
 
@@ -17,27 +17,27 @@ use crate::poll::{DEADLINE, eventually};
 use crate::ports::free_port;
 use crate::programs;
 
-/// The user and group `nobody` of Debian.
+/// Debian's UID and GID for `nobody`.
 const NOBODY: u32 = 65_534;
-/// Debian has it in no folder of an ordinary user's programs.
+/// Not in an unprivileged user's `PATH` on Debian.
 const MARIADB: &str = "/usr/sbin/mariadbd";
-/// Everything that both servers say.
+/// The log file shared by both servers.
 const LOG: &str = "log";
 
-/// Both servers. They end when this is dropped.
+/// Both servers, stopped on drop.
 pub struct Databases {
     folder: TempDir,
-    /// The folder of PostgreSQL's programs.
+    /// PostgreSQL's binary directory.
     programs: PathBuf,
     is_root: bool,
     postgres_port: u16,
     mariadb_port: u16,
-    /// Each with the signal that ends it without waiting for its clients.
+    /// Each server, with the signal that stops it without waiting for clients.
     running: Vec<(Child, Signal)>,
 }
 
-/// Installs both if they are missing, and returns the folder of PostgreSQL's programs. `None`, with a message, if
-/// this machine cannot have them.
+/// Installs both if they are missing, and returns PostgreSQL's binary directory. Reports a skip and returns `None` if
+/// they are unavailable.
 pub fn install() -> Option<PathBuf> {
     let mut setup = Command::new(programs::repository().join("packaging/setup.sh"));
     let installed = setup.arg("databases").stderr(Stdio::inherit()).output();
@@ -51,12 +51,12 @@ pub fn install() -> Option<PathBuf> {
 }
 
 impl Databases {
-    /// Makes two empty databases with the programs of [`install`]. MariaDB carries out `at_start` whenever it starts:
-    /// a statement on each line.
+    /// Initialises both databases with the binaries from [`install`]. MariaDB runs `init_sql`, one statement per line,
+    /// on every start.
     pub fn new(programs: PathBuf, at_start: &str) -> Self {
         let made = Self::postgres_only(programs);
         std::fs::write(made.path("start.sql"), at_start).expect("the folder is writable");
-        // The names of hosts cannot be looked up in a network of its own.
+        // Host names cannot be resolved inside the test's network namespace.
         made.run(
             made.command(Path::new("mariadb-install-db"))
                 .args(["--no-defaults", "--force", "--skip-test-db"])
@@ -66,7 +66,7 @@ impl Databases {
         made
     }
 
-    /// Makes only PostgreSQL's.
+    /// Initialises only PostgreSQL.
     pub fn postgres_only(programs: PathBuf) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let own = folder.path().metadata().expect("it was just made").uid();
@@ -92,12 +92,12 @@ impl Databases {
         made
     }
 
-    /// A file in the folder of both, which is there as long as they are.
+    /// A path in the servers' temporary directory.
     pub fn path(&self, name: &str) -> PathBuf {
         self.folder.path().join(name)
     }
 
-    /// The port of PostgreSQL on 127.0.0.1. Everybody may log in as anybody.
+    /// PostgreSQL's port on 127.0.0.1. It uses `trust` authentication.
     pub fn postgres_port(&self) -> u16 {
         self.postgres_port
     }
@@ -107,7 +107,7 @@ impl Databases {
         self.mariadb_port
     }
 
-    /// A program that an ordinary user runs in this folder.
+    /// A command that runs unprivileged in the temporary directory.
     fn command(&self, program: &Path) -> Command {
         let mut command = Command::new(program);
         command.current_dir(self.folder.path()).env("LC_ALL", "C");
@@ -131,7 +131,7 @@ impl Databases {
         self.running.push((child, ends));
     }
 
-    /// Starts both, and waits until PostgreSQL can be asked.
+    /// Starts both, and waits until PostgreSQL accepts connections.
     pub fn start(&mut self) {
         let mut postgres = self.command(&self.programs.join("postgres"));
         postgres
@@ -158,14 +158,14 @@ impl Databases {
         });
     }
 
-    /// A program of PostgreSQL that knows where the server is.
+    /// A PostgreSQL client command with the connection options set.
     fn client(&self, name: &str) -> Command {
         let mut command = self.command(&self.programs.join(name));
         command.args(["-h", "127.0.0.1", "-U", "keeper", "-d", "postgres", "-p"]).arg(self.postgres_port.to_string());
         command
     }
 
-    /// Lets PostgreSQL carry out a script of `psql`.
+    /// Runs a `psql` script.
     pub fn fill(&self, script: &str) {
         let file = self.path("script.sql");
         std::fs::write(&file, script).expect("the folder is writable");
@@ -187,11 +187,11 @@ impl Databases {
         chown(&path, self.is_root.then_some(NOBODY), None).expect("our own file");
     }
 
-    /// Ends both.
+    /// Stops both servers.
     pub fn stop(&mut self) {
         for (mut child, ends) in self.running.drain(..) {
             let pid = i32::try_from(child.id()).expect("a process id");
-            // It may have ended by itself.
+            // It may have exited already.
             let _ = kill(Pid::from_raw(pid), ends);
             let _ = child.wait();
         }

@@ -1,14 +1,13 @@
-//! G.711 µ-law for the test phones. Written separately from the product's codec, so that the
-//! two do not share a mistake.
+//! G.711 µ-law for the test phones. It is independent of the product's codec, so that the two cannot share a bug.
 
 use std::sync::LazyLock;
 
 /// Added to the magnitude before the segment is found (ITU-T G.711, table 2a).
 const BIAS: i32 = 0x84;
-/// The largest magnitude that can be coded.
+/// The largest encodable magnitude.
 const CLIP: i32 = 32_635;
 
-/// Codes one 16-bit sample.
+/// Encodes one 16-bit sample.
 pub fn encode(sample: i16) -> u8 {
     let sign: u8 = if sample < 0 { 0x80 } else { 0 };
     let magnitude = i32::from(sample).abs().min(CLIP) + BIAS;

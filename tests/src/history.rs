@@ -1,16 +1,15 @@
-//! Records what clients did to a register and were told about it, and checks whether a single
-//! register could have answered like that: linearizability (Herlihy and Wing), checked by the
-//! search of Wing and Gong, with a memory of visited states as Lowe added it.
+//! A linearizability checker (Herlihy and Wing) for histories of a single register. It uses Wing and Gong's search,
+//! with Lowe's memoisation of visited states.
 
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-/// An action of a client.
+/// A client's read or write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Did {
-    /// Wrote this.
+    /// The value written.
     Wrote(String),
-    /// Read this.
+    /// The value read.
     Read(String),
 }
 
@@ -19,18 +18,17 @@ pub enum Did {
 pub struct Operation {
     /// When it was sent.
     pub began: Instant,
-    /// When its outcome was known. `None` for a write that may have taken effect, at that time,
-    /// later or never. A write that surely failed is not recorded.
+    /// When its outcome became known. `None` for an indeterminate write, which may take effect at any later time or
+    /// never. Writes that definitely failed are not recorded.
     pub ended: Option<Instant>,
-    /// The action.
+    /// What it read or wrote.
     pub did: Did,
 }
 
-/// Checks whether a register that began with `initial` could have answered like this. The error
-/// lists the operations from the first that cannot be explained.
+/// Checks that the history is linearizable for a register that starts at `initial`.
 ///
 /// # Errors
-/// It could not.
+/// It is not. The message lists the operations around the first that cannot be linearized.
 pub fn check(initial: &str, operations: &[Operation]) -> Result<(), String> {
     let mut sorted: Vec<&Operation> = operations.iter().collect();
     sorted.sort_by_key(|one| one.began);
@@ -57,7 +55,7 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Depth first: the history of one round is short, and few of its operations overlap.
+    /// Depth-first search, since one round's history is short and few of its operations overlap.
     fn explains(&mut self, mut done: Vec<bool>, mut value: String) -> bool {
         loop {
             let Some(first_end) = self.first_end(&done) else {
@@ -75,7 +73,7 @@ impl Search<'_> {
                     Did::Wrote(_) => open.push(at),
                 }
             }
-            // A read of the present value changes nothing, so it can always come first.
+            // A read of the current value has no effect, so it can always be linearized first.
             if let Some(at) = read {
                 done[at] = true;
                 continue;
@@ -106,8 +104,7 @@ impl Search<'_> {
         }
     }
 
-    /// The next operation must have begun before this time. `None` if all operations that surely
-    /// happened are explained.
+    /// The time by which the next operation must have started. `None` once all completed operations are linearized.
     fn first_end(&self, done: &[bool]) -> Option<Instant> {
         let left = self.operations.iter().zip(done).filter(|(_, done)| !**done);
         left.filter_map(|(one, _)| one.ended).min()
@@ -139,9 +136,9 @@ mod tests {
         let good: [&[(u64, u64, &str)]; 5] = [
             &[],
             &[(0, 10, "wa"), (20, 30, "ra"), (5, 40, "r0")],
-            // Two parallel writes, read in the opposite order.
+            // Two concurrent writes, linearized in reverse order.
             &[(0, 50, "wa"), (0, 50, "wb"), (60, 70, "ra"), (60, 70, "ra")],
-            // Two writes of unknown outcome: one took effect late, the other never.
+            // Two indeterminate writes: one took effect late, the other never.
             &[(0, 0, "wa"), (0, 0, "wb"), (5, 10, "wc"), (20, 30, "rc"), (40, 50, "ra")],
             &[(0, 10, "wa"), (5, 15, "ra"), (7, 30, "wb"), (16, 20, "rb"), (21, 25, "rb")],
         ];
@@ -151,13 +148,13 @@ mod tests {
         let bad: [&[(u64, u64, &str)]; 5] = [
             // A write was acknowledged and lost.
             &[(0, 10, "wa"), (20, 30, "r0")],
-            // A read went back.
+            // A read returned an older value than an earlier read.
             &[(0, 100, "wa"), (10, 20, "ra"), (30, 40, "r0")],
             // Two readers see two writes in different orders.
             &[(0, 10, "wa"), (20, 30, "wb"), (40, 50, "rb"), (60, 70, "ra")],
             // A value that was never written.
             &[(0, 10, "rx")],
-            // A write of unknown outcome cannot take effect before it was sent.
+            // An indeterminate write cannot take effect before it was sent.
             &[(0, 10, "ra"), (20, 0, "wa")],
         ];
         for rows in bad {

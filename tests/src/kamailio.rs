@@ -1,4 +1,4 @@
-//! A proxy of another maker: Kamailio, with the configuration of `tests/machines/proxy.cfg`.
+//! Runs Kamailio as a third-party SIP proxy, configured by `tests/machines/proxy.cfg`.
 
 use std::fs::File;
 use std::net::{SocketAddr, TcpStream};
@@ -13,18 +13,18 @@ use crate::poll::{DEADLINE, within_time};
 use crate::programs;
 use crate::unpacked::Unpacked;
 
-/// After this time all its processes have ended.
+/// How long to wait for it to exit.
 const END_MAX: Duration = Duration::from_secs(10);
 
-/// A running Kamailio, ended when dropped.
+/// A running Kamailio, stopped on drop.
 pub struct Kamailio {
     log: PathBuf,
     child: Child,
 }
 
 impl Kamailio {
-    /// Starts the one of `package`, which then listens at this address. `folder` has its certificate and key, and
-    /// the certificate of the authority that it trusts, as `tls.cfg` names them.
+    /// Starts Kamailio from `package` and waits until it listens on `listen_addr`. `dir` must hold its certificate, key
+    /// and trusted CA certificate, under the names in `tls.cfg`.
     pub fn start(package: &Unpacked, folder: &Path, listens: SocketAddr) -> Self {
         for name in ["proxy.cfg", "tls.cfg"] {
             let from = programs::fixture(&format!("machines/{name}"));
@@ -33,12 +33,12 @@ impl Kamailio {
         Self::start_as_written(package, folder, listens)
     }
 
-    /// The same with the `proxy.cfg` that is in `folder` already.
+    /// As [`Self::start`], with the `proxy.cfg` already in `dir`.
     pub fn start_as_written(package: &Unpacked, folder: &Path, listens: SocketAddr) -> Self {
         let modules = "usr/lib/x86_64-linux-gnu/kamailio/modules";
         let program = package.command("usr/sbin/kamailio");
         let log = File::create(folder.join("log")).expect("a temporary folder");
-        // Its other processes end with the first one.
+        // Its workers exit with the main process.
         let child = Command::new("setpriv")
             .args(["--pdeathsig", "TERM"])
             .arg(program.get_program())
@@ -61,12 +61,12 @@ impl Kamailio {
         kamailio
     }
 
-    /// The id of its first process, which has started the others.
+    /// The PID of its main process.
     pub fn process(&self) -> u32 {
         self.child.id()
     }
 
-    /// Everything that it has logged.
+    /// Its log so far.
     pub fn log(&self) -> String {
         std::fs::read_to_string(&self.log).unwrap_or_default()
     }

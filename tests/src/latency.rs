@@ -1,4 +1,4 @@
-//! Latency bounds, which only an idle machine can judge.
+//! Latency bounds, which are only meaningful on an idle machine.
 
 use std::time::{Duration, Instant};
 

@@ -1,9 +1,8 @@
-//! End-to-end tests: this library starts real clusters and real phones.
+//! The end-to-end test harness, which starts real clusters and real phones.
 //!
-//! It uses the built programs from outside, through the interfaces that operators rely on: the
-//! ready line, the files of the demo folder, HTTP, commands, SIP and RTP. It links no other
-//! crate of the workspace, so that a test cannot share a mistake with the product. Everything
-//! that it starts ends when dropped.
+//! It treats the binaries as black boxes, using only the interfaces that operators rely on: the ready line, the demo
+//! directory, HTTP, the CLI, SIP and RTP. It links no other workspace crate, so a test cannot share a bug with the
+//! product. Everything that it starts is stopped on drop.
 
 pub mod agent_calls;
 pub mod apart;

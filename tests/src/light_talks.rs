@@ -1,8 +1,8 @@
-//! A thousand calls with sound in both directions, for little processor time: all phones share one socket for SIP
-//! and one for RTP, with one thread each.
+//! A low-CPU load generator for a thousand calls with two-way audio: all phones share one SIP socket and one RTP
+//! socket, each with one thread.
 //!
-//! The phones register, call, answer and hang up, and say yes to every other request. They decode nothing, send no
-//! RTCP, and do not follow a call to another address. For those things there is [`crate::talks`].
+//! The phones register, call, answer and hang up, and accept every other request with 200. They decode nothing, send no
+//! RTCP, and do not follow a call to another address; use [`crate::concurrent_calls`] for that.
 
 mod sound;
 pub mod timed;
@@ -22,20 +22,20 @@ use crate::phone::message::{Algorithm, Message, audio_of, authorization, descrip
 use crate::poll::{DEADLINE, eventually};
 use crate::rtp::with_crypto;
 
-/// The demonstration trusts this address, so that it may send as much as many hosts.
+/// The demo trusts this address, which exempts it from per-source rate limits.
 const HOST: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
-/// The SIP address of all phones. It and the RTP port are below all that SIPp names in its SDP.
+/// The SIP address of all phones. This port and the RTP port are below any that SIPp puts in its SDP.
 pub const SIP: SocketAddr = SocketAddr::new(HOST, 5_190);
 const RTP: SocketAddr = SocketAddr::new(HOST, 5_200);
-/// Requests under way at once.
+/// The maximum number of requests in flight.
 const TOGETHER: usize = 20;
-/// A request without a final response is repeated after this time.
+/// The retransmission interval for requests without a final response.
 const T1: Duration = Duration::from_millis(500);
 
-/// A call that is to be made.
+/// The parties of one call.
 #[derive(Clone, Debug)]
 pub struct Pair {
-    /// The server at which one phone registers, and the other one calls.
+    /// The server that the callee registers with and the caller dials.
     pub server: SocketAddr,
     /// The phone that calls.
     pub caller: Login,
@@ -43,25 +43,25 @@ pub struct Pair {
     pub called: Login,
 }
 
-/// Makes the cipher of one stream.
+/// Creates the cipher for one stream.
 pub type NewCipher = fn() -> Encrypt;
 
-/// How the calls are made.
+/// Call options.
 #[derive(Clone, Copy, Default)]
 pub struct Options {
-    /// The number that every caller dials, instead of the called phone's extension.
+    /// The number that every caller dials instead of the callee's extension.
     pub number: Option<&'static str>,
-    /// The phones' `AES_CM_128_HMAC_SHA1_80` key in base64, and a function that makes a cipher with it.
+    /// The phones' `AES_CM_128_HMAC_SHA1_80` key in base64, and a cipher factory for that key.
     pub srtp: Option<(&'static str, NewCipher)>,
 }
 
-/// Calls that talk. The phones fall silent when this is dropped.
+/// A set of connected calls. The phones stop on drop.
 pub struct LightTalks {
     socket: UdpSocket,
     finals: Receiver<Message>,
     sound: Sender<Order>,
     shared: Arc<Shared>,
-    /// The answer to each call, and its server.
+    /// Each call's 200 response and server.
     calls: Vec<(Message, SocketAddr)>,
     threads: Vec<JoinHandle<()>>,
 }
@@ -70,11 +70,11 @@ pub struct LightTalks {
 struct Shared {
     options: Options,
     stop: AtomicBool,
-    /// Dialogs in which a BYE has come.
+    /// Dialogs that have received a BYE.
     ended: AtomicUsize,
 }
 
-/// A request of one of the phones.
+/// A request from one of the phones.
 struct Request<'l> {
     message: Message,
     server: SocketAddr,
@@ -82,12 +82,12 @@ struct Request<'l> {
 }
 
 impl LightTalks {
-    /// Makes the calls. When this returns, every end is heard, and the counts are reset.
+    /// Sets up the calls. On return, audio is flowing on every leg and the counters are reset.
     pub fn begin(pairs: &[Pair]) -> Self {
         Self::begin_with(pairs, Options::default())
     }
 
-    /// The same, through a queue or with SRTP.
+    /// As [`Self::establish`], through a queue or with SRTP.
     pub fn begin_with(pairs: &[Pair], options: Options) -> Self {
         let mut talks = Self::start(options);
         for some in pairs.chunks(TOGETHER) {
@@ -115,14 +115,14 @@ impl LightTalks {
         Self { socket, finals, sound, shared, calls: Vec::new(), threads: vec![reading, carrying] }
     }
 
-    /// Registers the called phones.
+    /// Registers the callees.
     pub fn register(&self, pairs: &[Pair]) {
         for some in pairs.chunks(TOGETHER) {
             self.ask(some.iter().map(register));
         }
     }
 
-    /// Makes one more call, and waits for its answer.
+    /// Places one more call and waits for the answer.
     pub fn dial(&mut self, pair: &Pair) {
         self.connect(std::iter::once(unique_invite(pair, self.shared.options)));
     }
@@ -135,19 +135,19 @@ impl LightTalks {
         self.ask(std::iter::once(Request { message: in_dialog(&answer, "BYE", 3), server, login: None }));
     }
 
-    /// The sound that has come since the last call of this.
+    /// RTP statistics since the previous call to this method.
     pub fn heard(&self) -> Heard {
         let (tell, told) = channel();
         let _ = self.sound.send(Order::Report(tell));
         told.recv().expect("the thread of the sound runs")
     }
 
-    /// The number of ends to which the exchange has sent a BYE.
+    /// The number of legs that have received a BYE from the PBX.
     pub fn ended(&self) -> usize {
         self.shared.ended.load(Ordering::Relaxed)
     }
 
-    /// All callers hang up. Checks that the called ends are told.
+    /// Hangs up all callers, and waits until every callee has received a BYE.
     pub fn end(self) {
         for some in self.calls.chunks(TOGETHER) {
             self.ask(some.iter().map(|(answer, server)| Request {
@@ -167,7 +167,8 @@ impl LightTalks {
         }
     }
 
-    /// Sends requests until each has its 200, and answers challenges. Returns these responses with their servers.
+    /// Retransmits each request until it gets a 200, answering digest challenges. Returns the responses with their
+    /// servers.
     fn ask<'l>(&self, requests: impl Iterator<Item = Request<'l>>) -> Vec<(Message, SocketAddr)> {
         let mut open: BTreeMap<String, Request<'l>> = requests.map(|one| (one.message.call_id(), one)).collect();
         let send = |one: &Request<'_>| {
@@ -213,7 +214,7 @@ impl Drop for LightTalks {
     }
 }
 
-/// Answers requests, acknowledges responses to INVITE, and passes final responses on.
+/// The SIP receive loop: responds to requests, ACKs final responses to INVITE, and forwards final responses.
 fn read(socket: &UdpSocket, finals: &Sender<Message>, sound: &Sender<Order>, shared: &Shared) {
     let wait = Some(Duration::from_millis(100));
     socket.set_read_timeout(wait).expect("it is not zero");
@@ -226,7 +227,7 @@ fn read(socket: &UdpSocket, finals: &Sender<Message>, sound: &Sender<Order>, sha
         let Some(message) = Message::parse(&bytes[..length]) else {
             continue;
         };
-        // A message that is not sent counts as lost, and the other side repeats its own.
+        // A failed send counts as packet loss; the peer retransmits.
         let send = |reply: Message| drop(socket.send_to(&reply.bytes(), from));
         if let Some(status) = message.status() {
             if status >= 200 {
@@ -295,7 +296,7 @@ fn unique_invite(pair: &Pair, options: Options) -> Request<'_> {
     request
 }
 
-/// A request outside of a dialog. Its To names the called phone of the pair.
+/// An out-of-dialog request, with the pair's callee in To.
 fn first(method: &str, uri: &str, from: &Login, pair: &Pair) -> Message {
     let (user, called, host) = (&from.name, &pair.called.name, pair.server.ip());
     let id = format!("{method}-{called}");
@@ -309,7 +310,7 @@ fn first(method: &str, uri: &str, from: &Login, pair: &Pair) -> Message {
         .with("Max-Forwards", "70")
 }
 
-/// Makes a request into the one that answers its challenge.
+/// Rewrites a request with digest credentials for `challenge`.
 fn prove(request: &mut Message, challenge: &Message, login: &Login) {
     let start = request.start.clone();
     let mut words = start.split(' ');
@@ -323,7 +324,7 @@ fn prove(request: &mut Message, challenge: &Message, login: &Login) {
     request.headers.push(("Authorization".to_owned(), proof));
 }
 
-/// The ACK of a refusal belongs to the transaction of its INVITE (RFC 3261 §17.1.1.3).
+/// The ACK for a non-2xx response belongs to the INVITE transaction (RFC 3261 §17.1.1.3).
 fn acknowledgement(response: &Message, number: u32) -> Message {
     let mut ack = in_dialog(response, "ACK", number);
     if response.status() != Some(200) {
@@ -334,7 +335,7 @@ fn acknowledgement(response: &Message, number: u32) -> Message {
     ack
 }
 
-/// A request of the caller in the dialog that `answer` has made. There is at most one proxy on the way.
+/// A caller's request within the dialog created by `answer`. Supports at most one proxy in the route set.
 fn in_dialog(answer: &Message, method: &str, number: u32) -> Message {
     let header = |name: &str| answer.header(name).unwrap_or_default();
     let request = Message::new(format!("{method} {} SIP/2.0", uri_of(header("Contact"))))

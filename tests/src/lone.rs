@@ -1,5 +1,5 @@
-//! One node on a machine with an ordinary address, set up by hand as an operator would: a
-//! network namespace with one interface, the programs and a node file.
+//! A single host with a non-loopback address, set up manually as an operator would: a network namespace with one
+//! interface, the binaries and a node file.
 
 use std::path::Path;
 use std::process::Command;
@@ -11,10 +11,10 @@ use tempfile::TempDir;
 use crate::process::Process;
 use crate::programs::{self, ip};
 
-/// The machine's own address.
+/// The host's address.
 pub const OWN: &str = "192.0.2.1";
 
-/// The machine.
+/// The host's namespace and daemon, removed on drop.
 pub struct Lone {
     folder: TempDir,
     name: String,
@@ -22,7 +22,7 @@ pub struct Lone {
 }
 
 impl Lone {
-    /// A machine with a node file. `None`, with a message, if namespaces cannot be made.
+    /// Creates the host and its node file. Reports a skip and returns `None` if namespaces cannot be created.
     pub fn make() -> Option<Self> {
         static SERIAL: AtomicU32 = AtomicU32::new(0);
         let serial = SERIAL.fetch_add(1, Ordering::Relaxed);
@@ -46,23 +46,23 @@ impl Lone {
         Some(machine)
     }
 
-    /// A file in the folder of the node file.
+    /// A path next to the node file.
     pub fn path(&self, name: &str) -> String {
         let path = self.folder.path().join(name);
         path.to_str().expect("plain ASCII").to_owned()
     }
 
-    /// Runs a program on it without any settings. Returns exit code, stdout and stderr.
+    /// Runs a binary on the host with no client configuration. Returns the exit code, stdout and stderr.
     pub fn run(&self, program: &str, arguments: &[&str]) -> (i32, String, String) {
         programs::run(&mut self.command(&programs::path(program), arguments))
     }
 
-    /// Starts the daemon. It ends when this machine is dropped.
+    /// Starts the daemon, which is killed when the host is dropped.
     pub fn start(&mut self) {
         self.start_with(&[]);
     }
 
-    /// The same with these variables in its environment. Returns its process.
+    /// As [`Self::start`], with these environment variables. Returns the PID.
     pub fn start_with(&mut self, environment: &[(String, String)]) -> Pid {
         let file = self.path("node.toml");
         let program = programs::path("strowgerd");
@@ -71,12 +71,12 @@ impl Lone {
         self.daemon.insert(Process::spawn(&command)).pid()
     }
 
-    /// Changes the machine's network.
+    /// Runs `ip` in the host's namespace.
     pub fn ip(&self, words: &str) {
         ip(&format!("-n {} {words}", self.name)).expect("the namespace is there");
     }
 
-    /// A command on it, without any settings.
+    /// A command on the host, with no client configuration.
     pub fn command(&self, program: &Path, arguments: &[&str]) -> Command {
         let mut command = Command::new("ip");
         command

@@ -1,8 +1,7 @@
-//! Machines of their own: Debian systems that run as containers, each with its own files, systemd
-//! and address, on one network.
+//! Debian machines run as containers on one network, each with its own file system, systemd and address.
 //!
-//! `packaging/setup.sh machines` makes the systems. Machines share them and keep their changes in
-//! memory, until their power is cut. All of it needs root. Phones get a place on the same network by [`crate::behind::Behind::bridge`].
+//! `packaging/setup.sh machines` builds the root images. Machines share them and keep their changes in memory until
+//! powered off. All of this needs root. Phones join the same network with [`crate::netns_host::NetnsHost::on_bridge`].
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -17,42 +16,43 @@ use crate::apart::clear_up;
 use crate::poll::{DEADLINE, within_time};
 use crate::programs::{self, ip};
 
-/// After this time the processes of a machine without power are gone.
+/// How long to wait for a killed container to exit.
 const END_MAX: Duration = Duration::from_secs(10);
-/// A command that takes longer is ended, in seconds.
+/// The command timeout, in seconds.
 const COMMAND_MAX: &str = "180";
 
-/// Lets a machine use eBPF. The one at this address may not, like many containers; the service has to start there too.
+/// Flags that allow eBPF. The machine at `WITHOUT_BPF` lacks them, like many containers; the service must start there
+/// too.
 const BPF: [&str; 2] = ["--capability=CAP_BPF", "--system-call-filter=bpf"];
 const WITHOUT_BPF: u8 = 13;
 
-/// Folders with the control groups that service managers use; the first one that is there counts.
+/// Candidate cgroup mount points; the first that exists is used.
 const GROUPS: [&str; 3] = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified", "/sys/fs/cgroup/systemd"];
-/// A shell that runs the words behind it in the control group that comes first.
+/// A shell script that joins the cgroup `$0` and then executes its arguments.
 const IN_GROUP: &str = "echo 0 >\"$0/cgroup.procs\" && exec \"$@\"";
 
-/// The network of the machines, 192.0.2.0/24.
+/// The machines' network, 192.0.2.0/24.
 pub struct Lan {
-    /// The folder with the systems.
+    /// The directory of root images.
     systems: PathBuf,
 }
 
-/// A machine that runs. Its power is cut when it is dropped.
+/// A running machine, powered off on drop.
 pub struct Machine {
     name: String,
     container: Child,
-    /// Its first process, as this machine sees it.
+    /// The PID of its init process, as seen from the host.
     first: u32,
 }
 
-/// An address of the network.
+/// The address with this last octet.
 pub fn address(last: u8) -> IpAddr {
     IpAddr::from([192, 0, 2, last])
 }
 
 impl Lan {
-    /// Makes the network, and first the systems if there are none yet. The calling thread moves to
-    /// its bridge. `None`, with a message, if this machine does not allow that.
+    /// Builds any missing images, creates the network, and moves the calling thread into its namespace. Reports a skip
+    /// and returns `None` if the host does not allow that.
     pub fn make() -> Option<Self> {
         let mut setup = Command::new(programs::repository().join("packaging/setup.sh"));
         let made = setup.arg("machines").stderr(Stdio::inherit()).output();
@@ -69,14 +69,12 @@ impl Lan {
         Some(Self { systems: PathBuf::from(systems.trim()) })
     }
 
-    /// Starts a machine with this system at the address 192.0.2.`last`. Does not wait for it. The
-    /// machine ends with the calling thread.
+    /// Boots `image` at 192.0.2.`octet`, without waiting for it. The machine shuts down when the calling thread exits.
     pub fn start(&self, name: &str, system: &str, last: u8) -> Machine {
         let namespace = namespace(name);
         connect(&namespace, name, last).expect("the network is there");
-        // Without a service manager on this machine, there is none to ask for a control group.
-        // Each machine still needs one of its own: if two share one, each removes groups in which
-        // the other is about to start a service, and that service fails.
+        // Without systemd on the host, nothing allocates a cgroup. Each machine still needs its own: if two share one,
+        // each removes cgroups in which the other is about to start a service, and that service fails.
         let is_managed = Path::new("/run/systemd/system").exists();
         let mut command = if is_managed {
             Command::new("setpriv")
@@ -87,7 +85,7 @@ impl Lan {
             shell
         };
         let container = command
-            // If this thread ends without ending the machine, the machine shuts down.
+            // Shut the machine down if this thread exits without dropping it.
             .args(["--pdeathsig=TERM", "systemd-nspawn", "--quiet"])
             .args(["--register=no", "--console=pipe", "--boot", "--volatile=overlay"])
             .args((!is_managed).then_some("--keep-unit"))
@@ -107,7 +105,7 @@ impl Lan {
 }
 
 impl Machine {
-    /// Waits until its service manager has started everything.
+    /// Waits until systemd has finished booting.
     pub fn wait(&mut self) {
         let started = within_time(DEADLINE, || {
             let ended = self.container.try_wait().ok().flatten();
@@ -119,7 +117,7 @@ impl Machine {
         assert!(started.is_some(), "{} has not started within {} s: {}", self.name, DEADLINE.as_secs(), self.trouble());
     }
 
-    /// The state of its service manager, the units that failed or are still awaited, and warnings.
+    /// systemd's state, failed units, pending jobs and recent warnings.
     fn trouble(&self) -> String {
         let (_, out, err) = self.run(
             "systemctl is-system-running; systemctl --no-pager --failed; \
@@ -133,11 +131,9 @@ impl Machine {
         &self.name
     }
 
-    /// Runs a line as root in a shell on this machine, in the folder `/srv`. Returns exit code,
-    /// stdout and stderr.
+    /// Runs a shell command as root in `/srv` on this machine. Returns the exit code, stdout and stderr.
     pub fn run(&self, line: &str) -> (i32, String, String) {
-        // A command that waits for ever would keep its machine from shutting down, and a test from
-        // ending.
+        // A hung command would block the machine's shutdown, and so the test.
         let mut command = Command::new("setpriv");
         command
             .args(["--pdeathsig=KILL", "timeout", "--kill-after=5"])
@@ -161,7 +157,7 @@ impl Machine {
 
 impl Drop for Machine {
     fn drop(&mut self) {
-        // All processes of a container end with its first, but not with the program that made it.
+        // Killing the container's init kills all its processes; killing `systemd-nspawn` does not.
         let pid = first_process(&self.container).unwrap_or(self.container.id());
         let pid = Pid::from_raw(i32::try_from(pid).expect("a pid fits"));
         let _ = kill(pid, Signal::SIGKILL);
@@ -176,7 +172,7 @@ impl Drop for Machine {
     }
 }
 
-/// Makes a control group for a machine.
+/// Creates a cgroup for a machine.
 fn make_group(name: &str) -> PathBuf {
     let mut folders = GROUPS.iter().map(Path::new);
     let folder = folders.find(|folder| folder.join("cgroup.procs").exists());
@@ -185,7 +181,7 @@ fn make_group(name: &str) -> PathBuf {
     group
 }
 
-/// Removes a control group with those in it. The files in it are the kernel's, and go with it.
+/// Removes a cgroup recursively. Its control files belong to the kernel and disappear with it.
 fn remove_group(group: &Path) {
     let entries = std::fs::read_dir(group).into_iter().flatten().flatten();
     for entry in entries {
@@ -196,7 +192,7 @@ fn remove_group(group: &Path) {
     let _ = std::fs::remove_dir(group);
 }
 
-/// The first process of a container: the youngest child of the program that made it.
+/// A container's init process: the newest child of `systemd-nspawn`.
 fn first_process(container: &Child) -> Option<u32> {
     let pid = container.id();
     let children = format!("/proc/{pid}/task/{pid}/children");
@@ -204,12 +200,12 @@ fn first_process(container: &Child) -> Option<u32> {
     children.split_whitespace().next_back()?.parse().ok()
 }
 
-/// The prefix is that of [`crate::apart`], which deletes what a killed test program left behind.
+/// Uses the prefix of [`crate::netns_cluster`], which removes namespaces leaked by killed test processes.
 fn namespace(name: &str) -> String {
     format!("strowger-apart-{}-{name}", std::process::id())
 }
 
-/// A bridge in a network namespace of this thread's own.
+/// Moves this thread into a new network namespace with a bridge.
 fn make_network() -> Result<(), String> {
     clear_up();
     unshare(CloneFlags::CLONE_NEWNET).map_err(|error| error.to_string())?;
@@ -218,7 +214,7 @@ fn make_network() -> Result<(), String> {
     ip("link set bridge up")
 }
 
-/// Makes the namespace of a machine and connects it to the bridge.
+/// Creates a machine's namespace and attaches it to the bridge.
 fn connect(namespace: &str, name: &str, last: u8) -> Result<(), String> {
     ip(&format!("netns add {namespace}"))?;
     ip(&format!("-n {namespace} link set lo up"))?;

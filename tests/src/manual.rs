@@ -1,4 +1,4 @@
-//! Commands and files as the pages in `docs/` give them, so that a test does what a reader does.
+//! Extracts commands and files from the pages in `docs/`, so that tests follow the documented steps.
 
 use crate::programs::repository;
 
@@ -8,10 +8,10 @@ pub fn page(name: &str) -> String {
     std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-/// The blocks of `kind`, such as `sh`, in the part of the page under `heading`.
+/// The code blocks of `language`, such as `sh`, in the section under `heading`.
 pub fn blocks(page: &str, heading: &str, kind: &str) -> Vec<String> {
     let mut found = Vec::new();
-    // The text of the present block, and whether it is wanted.
+    // The current block's text, and whether it is selected.
     let mut block: Option<(String, bool)> = None;
     let mut is_meant = false;
     for line in page.lines() {

@@ -74,7 +74,7 @@ pub struct Response {
 }
 
 impl Response {
-    /// A response without further headers.
+    /// A response with no extra headers.
     pub fn new(status: u16, body: impl Into<Vec<u8>>) -> Self {
         Self { status, headers: String::new(), body: body.into() }
     }

@@ -1,4 +1,4 @@
-//! A name server that answers as a test tells it, over UDP.
+//! A scriptable DNS server over UDP.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
@@ -9,10 +9,10 @@ use hickory_resolver::proto::op::{Message, ResponseCode};
 use hickory_resolver::proto::rr::rdata::SRV;
 use hickory_resolver::proto::rr::{Name, RData, Record, RecordType};
 
-/// How long the thread waits for a question before it looks whether it has to end.
+/// How often the server thread checks for shutdown.
 const TICK: Duration = Duration::from_millis(20);
 
-/// A server in an SRV record: priority, weight, port and name.
+/// An SRV target: priority, weight, port and host name.
 pub type Service<'a> = (u16, u16, u16, &'a str);
 
 #[derive(Default)]
@@ -23,7 +23,7 @@ struct Zone {
     questions: usize,
 }
 
-/// A name server. It ends when it is dropped.
+/// A DNS server, stopped on drop.
 pub struct NameServer {
     address: SocketAddr,
     zone: Arc<Mutex<Zone>>,
@@ -39,7 +39,7 @@ fn complete(name: &str) -> Name {
 }
 
 impl NameServer {
-    /// Begins to serve at an address, without any names.
+    /// Starts serving an empty zone.
     pub fn start(at: SocketAddr) -> Self {
         let socket = UdpSocket::bind(at).expect("the name server's address is free");
         let timeout = socket.set_read_timeout(Some(TICK));
@@ -56,7 +56,7 @@ impl NameServer {
         self.address
     }
 
-    /// From now on a name has these addresses, for `ttl` seconds.
+    /// Sets a name's A and AAAA records, with a TTL in seconds.
     pub fn host(&self, name: &str, ttl: u32, addresses: &[&str]) {
         let addresses =
             addresses.iter().map(|address| -> IpAddr { address.parse().expect("a test writes a valid address") });
@@ -67,7 +67,7 @@ impl NameServer {
         }
     }
 
-    /// From now on a name such as `_sip._udp.carrier.test` has these servers, for `ttl` seconds.
+    /// Sets the SRV records of a name such as `_sip._udp.carrier.test`, with a TTL in seconds.
     pub fn service(&self, name: &str, ttl: u32, servers: &[Service<'_>]) {
         let servers = servers
             .iter()
@@ -83,17 +83,17 @@ impl NameServer {
         lock(&self.zone).records.insert(key, records.collect());
     }
 
-    /// From now on nobody knows any name.
+    /// Removes all records.
     pub fn forget(&self) {
         lock(&self.zone).records.clear();
     }
 
-    /// Makes it answer each question with a failure, or answer again.
+    /// While `failing`, every query gets SERVFAIL.
     pub fn be_broken(&self, broken: bool) {
         lock(&self.zone).is_broken = broken;
     }
 
-    /// How often it was asked.
+    /// The number of queries received.
     pub fn questions(&self) -> usize {
         lock(&self.zone).questions
     }
@@ -114,7 +114,7 @@ fn run(socket: &UdpSocket, zone: &Mutex<Zone>) {
         let question = buffer.get(..length).map(Message::from_vec);
         let answer = question.and_then(|question| answer(&mut lock(zone), question.ok()?));
         if let Some(answer) = answer.and_then(|answer| answer.to_vec().ok()) {
-            // The asker may have gone.
+            // The client may be gone.
             let _ = socket.send_to(&answer, from);
         }
     }

@@ -8,10 +8,10 @@ pub fn encode(text: &str) -> Vec<u8> {
     format!("{}:{text},", text.len()).into_bytes()
 }
 
-/// Removes one complete netstring from the beginning of `buffer`, if there is one.
+/// Removes one complete netstring from the front of `buffer`, if there is one.
 ///
 /// # Errors
-/// Says why the bytes cannot be the beginning of a netstring.
+/// The buffer does not start with a valid netstring.
 pub fn decode(buffer: &mut Vec<u8>) -> Result<Option<String>, String> {
     let Some(colon) = buffer.iter().position(|&byte| byte == b':') else {
         let digits = buffer.iter().all(u8::is_ascii_digit) && buffer.len() <= 7;

@@ -1,5 +1,5 @@
-//! A network for one test, since the addresses of a demonstration (127.0.0.1 to .6) and of the
-//! test sites' phones are fixed.
+//! Per-test network isolation, needed because the addresses of the demo (127.0.0.1 to .6) and of the test sites' phones
+//! are fixed.
 
 use std::fs::File;
 
@@ -7,18 +7,17 @@ use nix::sched::{CloneFlags, setns, unshare};
 
 use crate::programs;
 
-/// The right to use this machine's loopback addresses, until it is dropped.
+/// Exclusive use of the loopback addresses, until dropped.
 #[derive(Debug)]
 pub struct Network {
     _alone: Option<File>,
 }
 
 impl Network {
-    /// Gives the calling thread loopback addresses of its own, by a network namespace. Threads and
-    /// programs that it starts from now on share them. If the machine does not allow that, this
-    /// waits until no other test uses the common addresses.
+    /// Moves the calling thread into a private network namespace, which the threads and processes it starts from now on
+    /// share. If the host does not allow that, this waits for exclusive use of the host's loopback addresses instead.
     ///
-    /// Programs in a namespace reach only each other.
+    /// Processes in a namespace can reach only each other.
     pub fn own() -> Self {
         let _alone = match make() {
             Ok(()) => None,
@@ -42,19 +41,18 @@ fn make() -> Result<(), String> {
     })
 }
 
-/// Waits until no other test uses the machine's own loopback addresses.
+/// Blocks until no other test uses the host's loopback addresses.
 pub fn alone() -> File {
     turn("strowger-tests.lock")
 }
 
-/// Waits until no other test runs that loads the processors fully. Three such tests at once leave each node so
-/// little time that it loses its lease. A test calls this first, before it takes a [`Network`].
+/// Blocks until no other CPU-saturating test is running. Three of them at once starve the nodes until they lose their
+/// leases. Call this before creating a [`Network`].
 pub fn turn_at_full_load() -> File {
     turn("strowger-tests-load.lock")
 }
 
-/// Waits for the lock of this name. It lets tests of all threads and processes run one after
-/// the other.
+/// Takes the named file lock, which serialises tests across threads and processes.
 fn turn(name: &str) -> File {
     let path = std::env::temp_dir().join(name);
     // Another user may own the file, and a read-only descriptor can be locked too.

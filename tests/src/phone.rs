@@ -1,9 +1,8 @@
-//! The scripted SIP user agent of the tests: it registers, calls, answers, holds, and records when each thing happened.
-//! A BLF key ([`lamp`]) and a carrier ([`carrier`]) are scripts on it.
+//! A scriptable SIP user agent for tests: it registers, calls, answers, holds, and timestamps each event. The BLF phone
+//! ([`blf`]) and the mock carrier ([`carrier`]) are built on it.
 //!
-//! Each phone has one socket and one thread. It follows RFC 3261 as far as tests need it (transactions, retransmission,
-//! digest, CANCEL, re-INVITE), and is written separately from the product's signalling, so that the two cannot share a
-//! mistake.
+//! Each phone has one socket and one thread. It follows RFC 3261 as far as tests need (transactions, retransmission,
+//! digest, CANCEL, re-INVITE), and is independent of the product's signalling, so that the two cannot share a bug.
 
 pub mod carrier;
 pub mod lamp;
@@ -26,16 +25,15 @@ use message::Message;
 use crate::poll::within_time;
 use crate::rtp::{Audio, Light};
 
-/// A request without an answer is given up after this time. (Timer F of RFC 3261 is 32 s; tests
-/// should fail sooner.)
+/// How long to wait for a final response. Timer F of RFC 3261 is 32 s, but tests should fail sooner.
 const ANSWER_MAX: Duration = Duration::from_secs(8);
 
-/// A phone.
+/// A test phone.
 pub struct Phone {
     core: Arc<Core>,
 }
 
-/// One call of a phone, made or received.
+/// A handle to one of a phone's incoming or outgoing calls.
 #[derive(Clone)]
 pub struct Call {
     core: Arc<Core>,
@@ -43,27 +41,27 @@ pub struct Call {
 }
 
 impl Phone {
-    /// A phone at `address` (a free port of it) that sends a tone of `tone_hz`.
+    /// A phone on an ephemeral port of `address`, which sends a tone of `tone_hz`.
     pub fn new(address: IpAddr, user: &str, password: &str, tone_hz: u32) -> Self {
         Self::at((address, 0).into(), user, password, tone_hz)
     }
 
-    /// The same at a fixed port, for devices whose contact is in the site.
+    /// As [`Self::new`] on a fixed port, for devices with a static contact in the site.
     pub fn at(address: SocketAddr, user: &str, password: &str, tone_hz: u32) -> Self {
         Self { core: Core::start(address, user, Login::new(user, password), tone_hz) }
     }
 
-    /// A phone at `address` that answers challenges by another name than that of its user.
+    /// A phone whose digest username differs from its SIP user.
     pub fn with_login(address: IpAddr, user: &str, login: Login) -> Self {
         Self { core: Core::start((address, 0).into(), user, login, 440) }
     }
 
-    /// A phone at `address` that registers over TCP, and again whenever it has lost its connection.
+    /// A phone that registers over TCP, and re-registers after each reconnect.
     pub fn over_tcp(address: IpAddr, server: SocketAddr, user: &str, password: &str) -> Self {
         Self { core: Core::start_tcp(address, server, Login::new(user, password)) }
     }
 
-    /// How often a phone [over TCP](Self::over_tcp) has registered.
+    /// How many times a phone [over TCP](Self::over_tcp) has registered.
     pub fn registrations(&self) -> usize {
         self.core.lock().registrations
     }
@@ -73,7 +71,7 @@ impl Phone {
         self.core.lock().script = Some(Box::new(script));
     }
 
-    /// The same phone, whose audio this thread serves for little processor time.
+    /// Hands this phone's RTP to a shared low-CPU sender thread.
     #[must_use]
     pub fn served_by(self, light: &Light) -> Self {
         self.core.stand_for_many(light);
@@ -95,77 +93,77 @@ impl Phone {
         &self.core.user
     }
 
-    /// From now on the phone names its server by this domain in requests, not by its address.
+    /// Uses `domain` instead of the server's address in later requests.
     ///
     /// # Panics
-    /// If it has a domain already.
+    /// If a domain is already set.
     pub fn use_domain(&self, domain: &str) {
         let set = self.core.domain.set(domain.to_owned());
         set.expect("a phone has one domain");
     }
 
-    /// From now on the phone answers only MD5 challenges, as older phones do. Before, it answers
-    /// the first challenge that is MD5 or SHA-256.
+    /// Answers only MD5 challenges, as older phones do. By default the phone answers the first MD5 or SHA-256
+    /// challenge.
     pub fn speak_md5_only(&self) {
         self.core.speak_md5_only();
     }
 
-    /// Sets the behaviour for incoming calls from now on. Before, the phone rings.
+    /// Sets how incoming calls are handled. By default the phone rings.
     pub fn set_policy(&self, policy: Policy) {
         self.core.lock().policy = policy;
     }
 
-    /// While `withheld`, the phone acknowledges no answer, as if each ACK were lost.
+    /// While `withheld`, the phone sends no ACK for a 2xx, as if each were lost.
     pub fn withhold_acks(&self, withheld: bool) {
         self.core.withhold_acks(withheld);
     }
 
-    /// From now on calls begin without an SDP offer, and the ACK answers the offer of the exchange.
+    /// Makes later calls use a late offer: the INVITE has no SDP, and the ACK answers the PBX's offer.
     pub fn offer_late(&self) {
         self.core.offer_late();
     }
 
-    /// From now on the phone says that it takes UPDATE in the calls it makes.
+    /// Lists UPDATE in the Allow header of later calls.
     pub fn allow_update(&self) {
         let allows = &self.core.allows_update;
         allows.store(true, std::sync::atomic::Ordering::Relaxed);
     }
 
-    /// From now on the phone has G.722 too and prefers it, in the calls that begin then.
+    /// Enables and prefers G.722 for later calls.
     pub fn speak_g722(&self) {
         let speaks = &self.core.speaks_g722;
         speaks.store(true, std::sync::atomic::Ordering::Relaxed);
     }
 
-    /// The same, and the phone refuses calls that do not offer G.722.
+    /// As [`Self::enable_g722`], and rejects calls that do not offer G.722.
     pub fn need_g722(&self) {
         self.speak_g722();
         let needs = &self.core.needs_g722;
         needs.store(true, std::sync::atomic::Ordering::Relaxed);
     }
 
-    /// Sets the behaviour for re-INVITEs from now on. Before, they are accepted.
+    /// Sets how re-INVITEs are handled. By default they are accepted.
     pub fn set_changes(&self, changes: Changes) {
         self.core.lock().changes = changes;
     }
 
-    /// How many re-INVITEs have arrived, without repetitions.
+    /// The number of re-INVITEs received, excluding retransmissions.
     pub fn changes_seen(&self) -> usize {
         self.core.lock().changes_seen
     }
 
-    /// How many OPTIONS have arrived and were answered.
+    /// The number of OPTIONS requests answered.
     pub fn options_seen(&self) -> usize {
         self.core.lock().options_seen
     }
 
-    /// Registers at `server`. Returns the final status, or `None` without an answer.
+    /// Registers with `server`. Returns the final status, or `None` on timeout.
     pub fn register(&self, server: SocketAddr, expires_s: u32) -> Option<u16> {
         self.core.register(server, expires_s, ANSWER_MAX)?.status()
     }
 
-    /// Registers with these headers in the place of the phone's Contact; without any it only asks
-    /// which contacts there are (RFC 3261 §10.2.3). Returns the response, which lists them.
+    /// Sends a REGISTER with `headers` instead of the phone's Contact. Without a Contact it only queries the bindings
+    /// (RFC 3261 §10.2.3). Returns the response, which lists them.
     pub fn register_as(&self, server: SocketAddr, headers: &[(&str, &str)]) -> Option<Message> {
         self.core.register_as(server, headers, ANSWER_MAX)
     }
@@ -187,7 +185,7 @@ impl Phone {
         Call { core: Arc::clone(&self.core), call_id }
     }
 
-    /// Calls `number` in the place of another dialog, as [`Call::dialog`] names it.
+    /// Calls `number` with a Replaces header for `dialog`, as returned by [`Call::dialog`].
     pub fn call_for(&self, server: SocketAddr, number: &str, dialog: &str) -> Call {
         self.call_with_headers(server, number, &[("Replaces", dialog)])
     }
@@ -198,8 +196,8 @@ impl Phone {
         ids.into_iter().map(|call_id| Call { core: Arc::clone(&self.core), call_id }).collect()
     }
 
-    /// Deletes calls that ended this long ago, with their audio, for phones with many calls. Their
-    /// [`Call`]s must not be used any more.
+    /// Frees the calls that ended at least `age` ago, and their audio, for phones with many calls. Their [`Call`]
+    /// handles must no longer be used.
     pub fn forget_ended(&self, ago: Duration) {
         self.core.forget_ended(ago);
     }
@@ -217,7 +215,7 @@ impl Drop for Phone {
 }
 
 impl Call {
-    /// The present state of the call.
+    /// A snapshot of the call's state.
     pub fn view(&self) -> View {
         self.core.view(&self.call_id)
     }
@@ -232,34 +230,33 @@ impl Call {
         self.core.audio(&self.call_id)
     }
 
-    /// Waits until the state satisfies `fits`.
+    /// Waits until the state satisfies `predicate`.
     pub fn wait(&self, within: Duration, fits: impl Fn(&View) -> bool) -> Option<View> {
         within_time(within, || Some(self.view()).filter(&fits))
     }
 
-    /// Waits for the answer. False if the call ended or nothing arrived.
+    /// Waits for the call to be answered. False if it ends or times out.
     pub fn answered(&self, within: Duration) -> bool {
         self.wait(within, |view| matches!(view.phase, Phase::Up | Phase::Ended))
             .is_some_and(|view| view.phase == Phase::Up)
     }
 
-    /// Waits for the end. Returns the state then.
+    /// Waits for the call to end, and returns its final state.
     pub fn ended(&self, within: Duration) -> Option<View> {
         self.wait(within, |view| view.phase == Phase::Ended)
     }
 
-    /// Hangs up: CANCEL for an outgoing call that rings, BYE for an established one, 603 for an
-    /// incoming one.
+    /// Hangs up: CANCEL for an unanswered outgoing call, BYE for an established one, 603 for a ringing incoming one.
     pub fn hang_up(&self) {
         self.core.hang_up(&self.call_id);
     }
 
-    /// Rejects a call that rings here.
+    /// Rejects a ringing incoming call.
     pub fn refuse(&self, status: u16) {
         self.core.refuse(&self.call_id, status);
     }
 
-    /// Answers a call that rings here.
+    /// Answers a ringing incoming call.
     pub fn answer(&self) {
         self.core.answer(&self.call_id);
     }
@@ -269,12 +266,12 @@ impl Call {
         self.reinvite("sendonly")
     }
 
-    /// Ends the hold. Returns the status of the re-INVITE.
+    /// Resumes a held call. Returns the status of the re-INVITE.
     pub fn resume(&self) -> Option<u16> {
         self.reinvite("sendrecv")
     }
 
-    /// Moves the phone's audio to another host. Returns the status of the re-INVITE that says so.
+    /// Moves the phone's RTP to another host. Returns the status of the re-INVITE.
     pub fn move_audio(&self, host: IpAddr) -> Option<u16> {
         self.core.move_audio(&self.call_id, host);
         self.reinvite("sendrecv")
@@ -293,12 +290,12 @@ impl Call {
         self.core.exchange(request, server, ANSWER_MAX)?.status()
     }
 
-    /// Asks for fax in the place of sound (ITU-T T.38). Returns the status of the re-INVITE.
+    /// Switches from audio to T.38 fax. Returns the status of the re-INVITE.
     pub fn offer_fax(&self) -> Option<u16> {
         self.change(|| self.core.offer_fax(&self.call_id))
     }
 
-    /// Asks for sound after fax. Returns the status of the re-INVITE.
+    /// Switches from fax back to audio. Returns the status of the re-INVITE.
     pub fn end_fax(&self) -> Option<u16> {
         self.audio().speak_sound();
         self.resume()
@@ -308,7 +305,7 @@ impl Call {
         self.change(|| self.core.reinvite(&self.call_id, direction))
     }
 
-    /// Sends a re-INVITE. Returns its final status.
+    /// Calls `send` to send a re-INVITE, and returns its final status.
     fn change(&self, ask: impl FnOnce()) -> Option<u16> {
         let before = self.view().history.len();
         ask();
@@ -316,7 +313,7 @@ impl Call {
         view.history.iter().skip(before).find(|&&(_, status)| status >= 200).map(|h| h.1)
     }
 
-    /// Passes the other end on to a number (REFER). Returns the status.
+    /// Blind-transfers the other end to `number` (REFER). Returns the status.
     pub fn refer(&self, number: &str) -> Option<u16> {
         let (request, server) = self.core.in_dialog(&self.call_id, "REFER")?;
         let to = format!("<sip:{number}@{}>", self.core.host(server));
@@ -324,14 +321,14 @@ impl Call {
         self.core.exchange(request, server, ANSWER_MAX)?.status()
     }
 
-    /// The dialog as a Replaces header names it (RFC 3891).
+    /// The dialog's identifier for a Replaces header (RFC 3891).
     pub fn dialog(&self) -> Option<String> {
         let (request, _) = self.core.in_dialog(&self.call_id, "OPTIONS")?;
         let (to, from) = (request.tag("To")?, request.tag("From")?);
         Some(format!("{};to-tag={to};from-tag={from}", self.call_id))
     }
 
-    /// Connects the other end with that of another call (REFER with Replaces). Returns the status.
+    /// Completes an attended transfer to `other` (REFER with Replaces). Returns the status.
     pub fn refer_to(&self, other: &Self) -> Option<u16> {
         let dialog = other.dialog()?.replace(';', "%3B").replace('=', "%3D");
         let (request, server) = self.core.in_dialog(&self.call_id, "REFER")?;
@@ -353,7 +350,7 @@ impl Call {
         self.view().history.iter().find(|&&(_, seen)| seen == status).map(|&(at, _)| at)
     }
 
-    /// The message with which the other end set up the call.
+    /// The INVITE or final response with which the peer set up the call.
     pub fn peer_message(&self) -> Message {
         self.core.peer_message(&self.call_id)
     }

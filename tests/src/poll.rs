@@ -1,4 +1,4 @@
-//! Waiting for a condition with a deadline, instead of sleeping for luck.
+//! Polling with a deadline, instead of fixed sleeps.
 
 use std::time::{Duration, Instant};
 
@@ -8,10 +8,10 @@ pub const DEADLINE: Duration = Duration::from_secs(90);
 
 /// How often a condition is checked.
 const STEP: Duration = Duration::from_millis(20);
-/// The longest pause between two checks.
+/// The longest interval between two checks.
 const STEP_MAX: Duration = Duration::from_millis(250);
 
-/// Checks `probe` until it yields a value. Panics after `within` and names `what`.
+/// Polls `probe` until it yields a value. Panics with `what` after `timeout`.
 pub fn eventually<T>(within: Duration, what: &str, mut probe: impl FnMut() -> Option<T>) -> T {
     match within_time(within, &mut probe) {
         Some(value) => value,
@@ -19,7 +19,7 @@ pub fn eventually<T>(within: Duration, what: &str, mut probe: impl FnMut() -> Op
     }
 }
 
-/// Checks `probe` until it yields a value. `None` after `within`.
+/// Polls `probe` until it yields a value; `None` after `timeout`.
 pub fn within_time<T>(within: Duration, mut probe: impl FnMut() -> Option<T>) -> Option<T> {
     let began = Instant::now();
     loop {

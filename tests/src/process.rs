@@ -108,13 +108,13 @@ impl Drop for Process {
 fn forward(output: impl Read + Send + 'static, lines: Sender<String>) {
     std::thread::spawn(move || {
         for line in BufReader::new(output).lines().map_while(Result::ok) {
-            // Keep draining the pipe even if nobody reads the lines.
+            // Keep draining the pipe even after the receiver is dropped.
             let _ = lines.send(line);
         }
     });
 }
 
-/// Runs a program that is expected to exit by itself. Returns its exit code (124 at the timeout), stdout and stderr.
+/// Runs a program that is expected to exit. Returns its exit code (124 on timeout), stdout and stderr.
 pub fn run_to_completion(command: &Command) -> (i32, String, String) {
     let seconds = (2 * DEADLINE).as_secs().to_string();
     programs::run(&mut wrap(&["timeout", "--kill-after=5", &seconds], command))

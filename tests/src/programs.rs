@@ -1,10 +1,10 @@
-//! Paths of the built programs and of the repository's files.
+//! Paths of the built binaries and of repository files.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-/// The folder of the programs under test: `STROWGER_BIN_DIR`, else the profile folder in which
-/// the running test program is.
+/// The directory of the binaries under test: `STROWGER_BIN_DIR`, or else the Cargo profile directory of the running
+/// test.
 pub fn folder() -> PathBuf {
     if let Some(folder) = std::env::var_os("STROWGER_BIN_DIR") {
         return PathBuf::from(folder);
@@ -17,25 +17,24 @@ pub fn folder() -> PathBuf {
     }
 }
 
-/// The path of the program `name`. If it does not exist, panics and names the command that
-/// builds it.
+/// The path of the binary `name`. Panics with a build hint if it does not exist.
 pub fn path(name: &str) -> PathBuf {
     path_in(&folder(), name)
 }
 
-/// The same in another folder.
+/// As [`path`], in another directory.
 pub fn path_in(folder: &Path, name: &str) -> PathBuf {
     let path = folder.join(name);
     assert!(path.is_file(), "{} is not built; `make test` builds it before the tests run", path.display());
     path
 }
 
-/// A command of the daemon.
+/// A `strowgerd` command.
 pub fn strowgerd() -> Command {
     Command::new(path("strowgerd"))
 }
 
-/// A command of the operators' program.
+/// A `strowger` CLI command.
 pub fn strowger() -> Command {
     Command::new(path("strowger"))
 }
@@ -48,19 +47,19 @@ pub fn run(command: &mut Command) -> (i32, String, String) {
     (status.code().unwrap_or(-1), text(stdout), text(stderr))
 }
 
-/// Removes the filters with which the kernel relays sound from an interface, in this namespace or a named one.
+/// Removes the kernel RTP relay's tc filters from an interface, in this namespace or a named one.
 pub fn end_kernel_relay(interface: &str, namespace: Option<&str>) {
     let mut command = Command::new("tc");
     command.args(namespace.into_iter().flat_map(|name| ["-n", name]));
     command.args(["filter", "del", "dev", interface, "ingress", "pref", "30000"]);
-    // There is none before the first talk, or without the rights for it.
+    // There is no filter before the first call, or without the required privileges.
     let _ = command.output();
 }
 
-/// Runs `ip` (iproute2) with these arguments. The error is its output.
+/// Runs `ip` (iproute2) with space-separated arguments.
 ///
 /// # Errors
-/// It is not installed, or failed.
+/// It is not installed, or it failed; the error includes its stderr.
 pub fn ip(words: &str) -> Result<(), String> {
     let mut command = Command::new("ip");
     let output = command.args(words.split(' ')).output();

@@ -38,7 +38,7 @@ impl Rehearsal {
         std::fs::write(self.0.path().join(name), text).expect("a temporary directory");
     }
 
-    /// The command with these further arguments.
+    /// The command with these extra arguments.
     pub fn command(&self, arguments: &str) -> Command {
         let mut command = strowgerd();
         let line = format!("rehearse --site site.toml --calls calls.csv --output json {arguments}");

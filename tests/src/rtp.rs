@@ -1,5 +1,5 @@
-//! The audio of one test phone's call: sends a tone, and counts and analyses what arrives. In its place
-//! there may be fax, which is sent and kept byte for byte.
+//! The RTP endpoint of a test phone's call: sends a tone, and counts and analyses what arrives. In fax mode it sends
+//! and stores datagrams verbatim instead.
 
 mod light;
 mod sdes;
@@ -20,21 +20,20 @@ use crate::phone::message::{description, fax_description};
 use crate::stream::{Packet, Stream};
 use crate::{g711, tone};
 
-/// One packet for each 20 ms, the packet time of G.711 telephones.
+/// The standard G.711 packet time of 20 ms.
 const PACKET_TIME: Duration = Duration::from_millis(20);
-/// Samples in one packet.
 const SAMPLES: u64 = 160;
 /// Payload type of telephone events (RFC 4733), as the phones offer it.
 pub const EVENT_TYPE: u8 = 101;
 /// Payload type of G.722 (RFC 3551).
 const G722_TYPE: u8 = 9;
-/// A packet contains a single tone if that has at least this share of the energy. 160 samples
-/// are enough to distinguish tones 100 Hz apart, and tones from speech.
+/// The fraction of energy above which a packet counts as a pure tone. 160 samples are enough to distinguish tones 100
+/// Hz apart, and tones from speech.
 const WHOLE_SHARE: f64 = 0.9;
-/// Received samples that are stored: three seconds.
+/// How many received samples are retained: three seconds.
 const HEARD_MAX: usize = 3 * tone::RATE as usize;
 
-/// The packets that one end of a call has sent and received so far.
+/// Packet counters for one end of a call.
 #[derive(Clone, Debug, Default)]
 pub struct Counts {
     /// Packets sent.
@@ -43,7 +42,7 @@ pub struct Counts {
     pub received: u64,
     /// SRTP packets that failed authentication, or did not carry the other end's audio.
     pub corrupt: u64,
-    /// Audio packets received with G.722.
+    /// G.722 packets received.
     pub in_g722: u64,
     /// Packets missing according to the sequence numbers, for each source.
     pub lost: u64,
@@ -53,17 +52,17 @@ pub struct Counts {
     pub gap_max: Duration,
     /// When the last packet arrived.
     pub last: Option<Instant>,
-    /// The sound in G.711, as a phone with a jitter buffer notices it: by the times at which it reached the socket.
+    /// Jitter buffer statistics of the G.711 stream, based on kernel arrival times.
     pub stream: Stream,
     /// Digits received as telephone events.
     pub digits: String,
     /// The sender of the packets.
     pub from: Option<SocketAddr>,
-    /// Packets received from each machine.
+    /// Packets received, by source IP address.
     pub by_machine: BTreeMap<IpAddr, u64>,
 }
 
-/// Datagrams of fax (ITU-T T.38): those that are still to be sent, and those that came.
+/// Outgoing and received T.38 datagrams.
 #[derive(Default)]
 struct Fax {
     waiting: VecDeque<Vec<u8>>,
@@ -73,12 +72,12 @@ struct Fax {
 struct Shared {
     remote: Option<SocketAddr>,
     srtp: Option<sdes::Session>,
-    /// It takes the place of sound.
+    /// Set while T.38 replaces audio.
     fax: Option<Fax>,
     tone_hz: u32,
     sending: bool,
     muted: bool,
-    /// The phone has G.722, and the other end has it too.
+    /// Whether the phone supports G.722. It is sent only if the peer does too.
     has_g722: bool,
     sends_g722: bool,
     decoder: G722Decoder,
@@ -106,8 +105,8 @@ impl Audio {
         Self::start_with(address, tone_hz, None)
     }
 
-    /// The same. With `light`, that thread sends its own tone, and of the counts only `sent`, `received` and
-    /// `last` are kept.
+    /// As [`Self::start`]. With a `pump`, that thread sends its own tone, and only the counters `sent`, `received`,
+    /// `corrupt` and `last` are maintained.
     pub fn start_with(address: IpAddr, tone_hz: u32, light: Option<&Light>) -> Self {
         let socket = UdpSocket::bind((address, 0)).expect("loopback has free ports");
         let address = socket.local_addr().expect("bound");
@@ -151,41 +150,41 @@ impl Audio {
         self.address.port()
     }
 
-    /// From now on G.722 is offered first. It sends a tone of an even number of Hz.
+    /// Offers G.722 first. The tone's frequency must then be even.
     pub fn speak_g722(&self) {
         self.lock().has_g722 = true;
     }
 
-    /// From now on the phone has only G.711.
+    /// Offers only G.711.
     pub fn speak_g711(&self) {
         self.lock().has_g722 = false;
     }
 
-    /// From now on fax takes the place of sound.
+    /// Switches from audio to T.38.
     pub fn speak_fax(&self) {
         self.lock().fax.get_or_insert_default();
     }
 
-    /// From now on there is sound again.
+    /// Switches back to audio.
     pub fn speak_sound(&self) {
         self.lock().fax = None;
     }
 
-    /// Sends these datagrams of fax, one every 20 ms.
+    /// Sends these T.38 datagrams, one every 20 ms.
     pub fn send_fax(&self, datagrams: Vec<Vec<u8>>) {
         let mut shared = self.lock();
         let fax = shared.fax.as_mut().expect("fax was agreed");
         fax.waiting.extend(datagrams);
     }
 
-    /// The datagrams of fax that have come so far.
+    /// The T.38 datagrams received so far.
     pub fn fax(&self) -> Vec<Vec<u8>> {
         let shared = self.lock();
         let fax = shared.fax.as_ref();
         fax.map_or_else(Vec::new, |fax| fax.came.clone())
     }
 
-    /// The phone's description of its side (SDP).
+    /// The local SDP.
     pub fn description(&self, direction: &str, version: u32) -> String {
         let own = self.address;
         if self.lock().fax.is_some() {
@@ -198,7 +197,7 @@ impl Audio {
         if self.lock().has_g722 { text.replace("RTP/AVP 0", &format!("RTP/AVP {G722_TYPE} 0")) } else { text }
     }
 
-    /// Takes the other end's description: G.722 is sent if both have it.
+    /// Applies the peer's SDP. G.722 is sent if both sides support it.
     pub fn agree(&self, theirs: &str) {
         let mut lines = theirs.lines();
         let media = lines.find_map(|line| line.strip_prefix("m=audio "));
@@ -211,7 +210,7 @@ impl Audio {
         }
     }
 
-    /// Sets the destination; `None` for none.
+    /// Sets the destination; `None` stops sending.
     pub fn set_remote(&self, remote: Option<SocketAddr>) {
         self.lock().remote = remote;
     }
@@ -228,12 +227,12 @@ impl Audio {
         self.lock().sending = sending;
     }
 
-    /// While muted, the phone sends no packets, whatever becomes of the call.
+    /// While muted, the phone sends no audio, regardless of the call state.
     pub fn set_muted(&self, muted: bool) {
         self.lock().muted = muted;
     }
 
-    /// Sends digits as telephone events, 160 ms each.
+    /// Sends DTMF digits as telephone events, 160 ms each.
     pub fn dial(&self, digits: &str) {
         self.lock().keys.extend(digits.chars());
     }
@@ -253,13 +252,13 @@ impl Audio {
         self.lock().counts.clone()
     }
 
-    /// Starts to count losses and gaps anew.
+    /// Resets the counters, except for the time of the last packet.
     pub fn reset(&self) {
         let mut shared = self.lock();
         shared.counts = Counts { last: shared.counts.last, ..Counts::default() };
     }
 
-    /// The samples of the last `length` (at most 3 s).
+    /// The samples received in the last `length` (at most 3 s).
     pub fn heard(&self, length: Duration) -> Vec<i16> {
         let shared = self.lock();
         let wanted = usize::try_from(length.as_millis()).unwrap_or(usize::MAX) * 8;
@@ -273,17 +272,17 @@ impl Audio {
         samples.len() >= 1_600 && tone::heard(&samples, tone::RATE, &[hz]).is_some()
     }
 
-    /// Deletes the samples received so far, so that [`Audio::hears`] judges only later ones.
+    /// Discards the samples received so far, so that [`Self::detects_tone`] sees only later ones.
     pub fn forget(&self) {
         self.lock().heard.clear();
     }
 
-    /// From now on, watches for the first packet that contains only a tone of `hz`.
+    /// Starts watching for the first packet that is a pure tone of `hz`.
     pub fn watch_for(&self, hz: u32) {
         self.lock().watched = Some((hz, None));
     }
 
-    /// When the packet of [`Audio::watch_for`] arrived; `None` if it did not.
+    /// When the packet awaited by [`Audio::watch_for`] arrived, if it has.
     pub fn watched_at(&self) -> Option<Instant> {
         self.lock().watched?.1
     }
@@ -317,7 +316,7 @@ impl Sender {
         cached.or_insert_with(|| payload.collect()).clone()
     }
 
-    /// The tone of these 20 ms in G.722, which has two samples for each of G.711.
+    /// The next 20 ms of the tone in G.722, which has twice the sample rate of G.711.
     fn in_g722(&mut self, hz: u32) -> Vec<u8> {
         let first = 2 * self.position;
         let samples = (0..2 * SAMPLES).map(|n| tone::sample(hz / 2, first + n));
@@ -350,7 +349,7 @@ fn run(socket: &UdpSocket, shared: &Mutex<Shared>) {
                 return;
             }
             if state.ended && state.remote.is_none() {
-                // Phones keep their ended calls, and a thousand that wake every 20 ms take a whole core.
+                // Phones retain ended calls, and a thousand threads waking every 20 ms would use a whole core.
                 due = now + Duration::from_secs(2);
             }
             if let Some(packet) = next_packet(&mut sender, &mut state)
@@ -361,7 +360,7 @@ fn run(socket: &UdpSocket, shared: &Mutex<Shared>) {
             }
             continue;
         }
-        // A timeout of zero would mean "for ever".
+        // A zero timeout would block forever.
         let wait = (due - now).max(Duration::from_millis(1));
         socket.set_read_timeout(Some(wait)).expect("a UDP socket takes a timeout");
         if let Some(arrival) = arrival::receive(socket, &mut buffer) {
@@ -375,7 +374,7 @@ fn run(socket: &UdpSocket, shared: &Mutex<Shared>) {
     }
 }
 
-/// The packet for these 20 ms: an event while a digit is pressed, else the tone.
+/// The next 20 ms packet: a telephone event while a DTMF digit is active, otherwise the tone.
 fn next_packet(sender: &mut Sender, state: &mut Shared) -> Option<Vec<u8>> {
     sender.position += SAMPLES;
     if let Some(fax) = &mut state.fax {
@@ -424,7 +423,7 @@ fn next_packet(sender: &mut Sender, state: &mut Shared) -> Option<Vec<u8>> {
     Some(packet)
 }
 
-/// Keeps a datagram of fax. Sound that was under way when the two changed to fax is none.
+/// Stores a T.38 datagram, ignoring RTP that was in flight during the switch to fax.
 fn receive_fax(packet: &[u8], fax: &mut Fax) {
     if packet.first().is_some_and(|first| first >> 6 != 2) {
         fax.came.push(packet.to_vec());
@@ -472,7 +471,7 @@ fn receive(packet: &[u8], Arrival { from, at, .. }: Arrival, state: &mut Shared)
             let mut samples = vec![0; 2 * payload.len()];
             let decoded = state.decoder.decode_into(payload, &mut samples);
             decoded.expect("two samples to a byte");
-            // Tones of the tests are below 4 kHz, so every other sample is enough.
+            // Test tones are below 4 kHz, so decimating without a filter is safe.
             hear(samples.into_iter().step_by(2).collect(), now, state);
         }
         EVENT_TYPE => {
@@ -488,7 +487,7 @@ fn receive(packet: &[u8], Arrival { from, at, .. }: Arrival, state: &mut Shared)
     }
 }
 
-/// Notes a packet with these samples, as a phone with a jitter buffer plays it.
+/// Feeds a packet to the jitter buffer statistics.
 fn note(bytes: &[u8], samples: &[i16], now: Instant, state: &mut Shared) {
     let [_, second, s0, s1, t0, t1, t2, t3, r0, r1, r2, r3, ..] = *bytes else {
         return;

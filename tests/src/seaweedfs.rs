@@ -43,7 +43,7 @@ impl SeaweedFs {
         keys.map(|(key, value)| (format!("STROWGER__ARCHIVE__{key}"), value)).into()
     }
 
-    /// Starts it with its data in `folder`. It requires signed requests.
+    /// Starts it with its data in `dir`. It requires signed requests.
     pub fn start(program: &str, folder: &Path) -> Self {
         let identity = json!({"name": "pbx", "actions": ["Read", "Write", "List"], "credentials": [{"accessKey": "pbx", "secretKey": SECRET}]});
         let admin = json!({"name": "admin", "actions": ["Admin"], "credentials": [{"accessKey": "admin", "secretKey": SECRET}]});
@@ -101,7 +101,7 @@ impl SeaweedFs {
         listing.matches(&format!("<Key>{name}<")).count()
     }
 
-    /// An object, read past the S3 gateway.
+    /// An object, read from the filer, bypassing the S3 gateway.
     pub fn object(&self, name: &str) -> Option<Vec<u8>> {
         filer().download(&format!("/buckets/calls/{name}")).ok().filter(|bytes| !bytes.is_empty())
     }

@@ -1,4 +1,4 @@
-//! A cluster of one node, founded with the commands of an operator: for tests that need much data and no phones.
+//! A single-node cluster bootstrapped with operator commands, for tests that need large data sets and no phones.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -9,16 +9,16 @@ use tempfile::TempDir;
 use crate::daemon::{Daemon, node_file};
 use crate::programs;
 
-/// The node.
+/// The node and its temporary directory.
 pub struct Single {
-    // It ends before its folder goes.
+    // Declared first, so that it is dropped before its directory.
     daemon: Option<Daemon>,
     file: PathBuf,
     folder: TempDir,
 }
 
 impl Single {
-    /// Founds the cluster and starts its node. `tenant` is added to the tenant of its site.
+    /// Initialises the cluster and starts its node. `tenant` is appended to the site's `[tenant]` table.
     pub fn found(tenant: &str) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let file = node_file(&folder.path().join("n1"), 1);
@@ -34,12 +34,12 @@ impl Single {
         node
     }
 
-    /// A folder for the files of the test. It goes with the node.
+    /// A directory for the test's files, removed with the node.
     pub fn folder(&self) -> &Path {
         self.folder.path()
     }
 
-    /// The folder of its node file, with data and log.
+    /// The directory of its node file, data and log.
     pub fn home(&self) -> &Path {
         self.file.parent().expect("a file lies in a folder")
     }
@@ -49,7 +49,7 @@ impl Single {
         self.daemon.as_ref().expect("it has not been ended")
     }
 
-    /// A command of the operators' program for this node.
+    /// A CLI command for this node.
     pub fn client(&self, words: &[&str]) -> Command {
         let mut command = programs::strowger();
         command
@@ -59,7 +59,7 @@ impl Single {
         command
     }
 
-    /// A command of the daemon with the node file.
+    /// A `strowgerd` command with this node's file.
     pub fn strowgerd(&self, words: &[&str]) -> Command {
         strowgerd(words, &self.file)
     }
@@ -71,20 +71,20 @@ impl Single {
         out.split_whitespace().next()?.parse().ok()
     }
 
-    /// Ends the node. Returns the exit code.
+    /// Stops the node, and returns its exit code.
     pub fn end(&mut self) -> Option<i32> {
         self.daemon.take()?.end()
     }
 }
 
-/// A command of the daemon with this node file.
+/// A `strowgerd` command with this node file.
 pub fn strowgerd(words: &[&str], file: &Path) -> Command {
     let mut command = programs::strowgerd();
     command.args(words).arg("--config").arg(file);
     command
 }
 
-/// Runs a command to its end, however long it takes. Returns its output and the time.
+/// Runs a command without a timeout and asserts success. Returns its output and duration.
 pub fn timed(command: &mut Command) -> (String, Duration) {
     let began = Instant::now();
     let (code, out, err) = programs::run(command);

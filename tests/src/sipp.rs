@@ -1,4 +1,4 @@
-//! SIPp as a crowd of callers, agents or registering phones.
+//! Runs SIPp to simulate many callers, agents or registering phones.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use crate::poll::within_time;
 use crate::process::is_gone;
 use crate::programs;
 
-/// How much of SIPp's error log is shown, in characters. The first errors say most.
+/// How many characters of SIPp's error log are shown. The first errors are the most useful.
 const ERRORS_MAX: usize = 2_000;
 
 /// The settings of a SIPp run.
@@ -40,12 +40,12 @@ pub struct Running {
     timeout: Duration,
 }
 
-/// A part of a call that the scenario marks with `rtd`.
+/// A response time, measured between the scenario's `rtd` marks.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Response {
-    /// When it ended, in ms since SIPp has started.
+    /// When it ended, in ms since SIPp started.
     pub at_ms: f64,
-    /// How long it took, ms.
+    /// Its duration in ms.
     pub took_ms: f64,
 }
 
@@ -54,17 +54,17 @@ pub struct Response {
 pub struct Counts {
     /// SIPp's exit code; 0 if every call followed its scenario.
     pub code: i32,
-    /// Calls begun.
+    /// Calls started.
     pub created: u64,
     /// Calls that followed the scenario.
     pub successful: u64,
     /// Calls that did not.
     pub failed: u64,
-    /// Messages repeated.
+    /// Messages retransmitted.
     pub retransmissions: u64,
-    /// Response times in milliseconds, if [`Sipp::response_times`] asked for them.
+    /// Response times in ms, if enabled with [`Sipp::response_times`].
     pub response_ms: Vec<f64>,
-    /// SIPp's own error log, for messages of tests.
+    /// SIPp's error log, for assertion messages.
     pub errors: String,
 }
 
@@ -96,7 +96,7 @@ impl Sipp {
         self
     }
 
-    /// The number of calls, and how many begin each second.
+    /// The number of calls, and the rate per second.
     pub fn calls(mut self, calls: u32, rate: u32) -> Self {
         (self.calls, self.rate) = (calls, rate);
         self
@@ -166,7 +166,7 @@ impl Sipp {
             .args(["-m", &self.calls.to_string(), "-r", &self.rate.to_string()])
             .args(["-l", &self.together.to_string(), "-s", &self.number])
             .args(["-t", if self.tcp { "t1" } else { "u1" }])
-            // The call of a phone survives the loss of its connection.
+            // Like a real phone, keep the call up when the connection drops.
             .args(["-reconnect_close", "false"])
             .args(["-nostdin", "-trace_err", "-error_file", "errors", "-trace_stat"])
             .args(["-stf", "counts", "-fd", "1"])
@@ -198,14 +198,14 @@ impl Sipp {
         Running { child, folder, timeout: self.timeout }
     }
 
-    /// Starts the run and waits for its end.
+    /// Starts the run and waits for it to finish.
     pub fn run(&self) -> Counts {
         self.start().wait()
     }
 }
 
 impl Running {
-    /// False once SIPp has ended.
+    /// False once SIPp has exited.
     pub fn runs(&self) -> bool {
         let process = i32::try_from(self.child.id()).expect("a pid fits");
         !is_gone(Pid::from_raw(process))
@@ -216,7 +216,7 @@ impl Running {
         read_counts(&self.folder.path().join("counts")).unwrap_or_default()
     }
 
-    /// The responses so far, if [`Sipp::response_times`] asked for them, in the order in which they came.
+    /// The response times so far, in order, if enabled with [`Sipp::response_times`].
     pub fn responses(&self) -> Vec<Response> {
         read_responses(self.folder.path())
     }
@@ -228,8 +228,7 @@ impl Running {
         String::from_utf8_lossy(&read.unwrap_or_default()).into_owned()
     }
 
-    /// Calls that SIPp has given up because a message came that its scenario does not expect, each with
-    /// that message. It tells the other end nothing.
+    /// The calls that SIPp aborted on an unexpected message, each with that message. SIPp does not notify the peer.
     pub fn given_up(&self) -> Vec<String> {
         let read = std::fs::read(self.folder.path().join("errors"));
         let text = String::from_utf8_lossy(&read.unwrap_or_default()).into_owned();
@@ -238,9 +237,9 @@ impl Running {
         parts.map(first).collect()
     }
 
-    /// Waits for the end.
+    /// Waits for SIPp to exit.
     pub fn wait(mut self) -> Counts {
-        // SIPp ends by its own timeout. The additional time is for a SIPp that hangs.
+        // SIPp enforces its own timeout; the margin covers a hung SIPp.
         let patience = self.timeout + Duration::from_secs(10);
         let status = within_time(patience, || self.child.try_wait().ok().flatten());
         let errors = std::fs::read_to_string(self.folder.path().join("errors"));
@@ -262,7 +261,7 @@ impl Drop for Running {
     }
 }
 
-/// SIPp's file of response times. Its name contains SIPp's process number.
+/// Reads SIPp's response time file, whose name contains its PID.
 fn read_responses(folder: &Path) -> Vec<Response> {
     let files = std::fs::read_dir(folder).into_iter().flatten().flatten();
     let files = files.filter(|file| file.file_name().to_string_lossy().ends_with("_rtt.csv"));

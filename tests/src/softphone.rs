@@ -1,8 +1,8 @@
-//! linphone and PJSIP: telephones of other makers without a sound card. They are worked by typed
-//! commands, play a tone and record what they receive.
+//! Third-party softphones (linphone and PJSIP), run without a sound card. They are driven by console commands, play a
+//! tone and record what they receive.
 //!
-//! `packaging/setup.sh transfers` installs them. The program around PJSIP takes the commands of
-//! linphone's console and says the same words, so that one type works both.
+//! `packaging/setup.sh transfers` installs them. The PJSIP wrapper mimics linphone's console commands and output, so
+//! one type drives both.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -18,23 +18,23 @@ use crate::phone::Phase;
 use crate::programs;
 use crate::tone;
 
-/// Seconds of tone that a phone can play in one call.
+/// The length of the tone file, in seconds.
 const TONE_S: u32 = 120;
-/// Length of the header of a recording, in bytes. Samples follow, [`tone::RATE`] in a second.
+/// The WAV header length of a recording, in bytes. Samples follow at [`tone::RATE`] Hz.
 const HEADER: usize = 44;
 
-/// The programs of these phones, installed on this machine.
+/// The installed softphones.
 pub struct Softphones {
-    /// The Python that has PJSIP.
+    /// The Python interpreter that has PJSIP.
     python: PathBuf,
 }
 
-/// The place of a phone, and the extension for which it registers.
+/// A softphone's address and SIP account.
 #[derive(Clone, Copy, Debug)]
 pub struct Line<'a> {
-    /// The phone's own address.
+    /// The phone's local address.
     pub address: IpAddr,
-    /// The address of the exchange.
+    /// The PBX's address.
     pub server: IpAddr,
     /// Its user name.
     pub user: &'a str,
@@ -42,9 +42,8 @@ pub struct Line<'a> {
     pub password: &'a str,
     /// The frequency it sends.
     pub tone_hz: u32,
-    /// For a phone that signals over TLS and encrypts its sound: the file with the certificate of the exchange's
-    /// authority. linphone refuses a server that does not prove its address with it; PJSIP does not look. Phones
-    /// without it use UDP.
+    /// The PBX's CA certificate, which enables TLS and SRTP; without it the phone uses UDP. linphone verifies the
+    /// server's address against it; PJSIP does not.
     pub authority: Option<&'a Path>,
 }
 
@@ -55,7 +54,7 @@ pub struct Softphone {
 }
 
 impl Softphones {
-    /// Installs what is missing. `None`, with a message, if that fails on this machine.
+    /// Installs any missing softphones. Reports a skip and returns `None` if that fails.
     pub fn install() -> Option<Self> {
         let mut setup = Command::new(programs::repository().join("packaging/setup.sh"));
         let installed = setup.arg("transfers").stderr(Stdio::inherit()).output();
@@ -73,7 +72,7 @@ impl Softphones {
         let folder = folder(line);
         let path = |name: &str| folder.path().join(name);
         std::fs::write(path("settings"), linphone_settings(line)).expect("a temporary folder");
-        // It does not make the folder of its database by itself.
+        // linphone does not create its database directory.
         std::fs::create_dir_all(path(".local/share/linphone")).expect("a temporary folder");
         let mut command = mortal(OsStr::new("linphonec"));
         command
@@ -92,7 +91,7 @@ impl Softphones {
         phone
     }
 
-    /// Starts a phone on PJSIP.
+    /// Starts a PJSIP phone.
     pub fn pjsip(&self, line: &Line<'_>) -> Softphone {
         let folder = folder(line);
         let mut command = mortal(self.python.as_os_str());
@@ -119,7 +118,7 @@ impl Softphone {
         Self { child, folder }
     }
 
-    /// Types a command.
+    /// Sends a console command.
     pub fn command(&mut self, line: &str) {
         let input = self.child.stdin.as_mut().expect("piped at the start");
         let typed = input.write_all(format!("{line}\n").as_bytes());
@@ -131,7 +130,7 @@ impl Softphone {
         self.command(&format!("call {uri}"));
     }
 
-    /// Answers the call that rings here.
+    /// Answers the ringing call.
     pub fn answer(&mut self) {
         let [.., rings] = self.in_phase(Phase::Ringing)[..] else {
             panic!("nothing rings here: {}", self.log());
@@ -144,13 +143,13 @@ impl Softphone {
         self.command("pause");
     }
 
-    /// Passes the other end on to a URI, without a word there.
+    /// Blind-transfers the other end to a URI.
     pub fn pass_on(&mut self, uri: &str) {
         let talks = self.talk();
         self.command(&format!("transfer {talks} {uri}"));
     }
 
-    /// Connects the other ends of two calls with each other.
+    /// Completes an attended transfer between the two connected calls.
     pub fn connect(&mut self) {
         let [first, second] = self.in_phase(Phase::Up)[..] else {
             panic!("there are not two talks: {}", self.log());
@@ -169,28 +168,28 @@ impl Softphone {
         phases(&self.log()).into_values().collect()
     }
 
-    /// How many tenths of a second of a tone are in the recording.
+    /// The number of 100 ms windows of the recording that contain the tone.
     pub fn tenths_of(&self, hz: u32) -> usize {
-        // linphone writes the header at the end of a call, so it is not read.
+        // linphone only writes the header when the call ends, so skip it.
         let heard = std::fs::read(self.folder.path().join("heard.wav")).unwrap_or_default();
         let samples = heard.chunks_exact(2).skip(HEADER / 2);
         let samples = samples.map(|sample| i16::from_le_bytes([sample[0], sample[1]]));
         tone::stretches_with(&samples.collect::<Vec<_>>(), tone::RATE, hz)
     }
 
-    /// Everything that it has said.
+    /// Its console output so far.
     pub fn log(&self) -> String {
         let said = std::fs::read(self.folder.path().join("log")).unwrap_or_default();
         String::from_utf8_lossy(&said).into_owned()
     }
 
-    /// The number of the newest talk.
+    /// The ID of the newest connected call.
     fn talk(&self) -> u32 {
         let talks = self.in_phase(Phase::Up).pop();
         talks.unwrap_or_else(|| panic!("nobody talks here: {}", self.log()))
     }
 
-    /// The numbers of the calls in this phase, oldest first.
+    /// The IDs of the calls in this phase, oldest first.
     fn in_phase(&self, phase: Phase) -> Vec<u32> {
         let calls = phases(&self.log()).into_iter();
         let own = calls.filter(|(_, now)| *now == phase);
@@ -208,14 +207,14 @@ impl Drop for Softphone {
     }
 }
 
-/// A program that ends with the test, in any case. linphone would go on, and keep a processor busy.
+/// A command that is killed when the test dies. An orphaned linphone would keep a core busy.
 fn mortal(program: &OsStr) -> Command {
     let mut command = Command::new("setpriv");
     command.args(["--pdeathsig", "KILL"]).arg(program);
     command
 }
 
-/// A folder with the tone that the phone plays.
+/// A temporary directory with the phone's tone file.
 fn folder(line: &Line<'_>) -> TempDir {
     let folder = tempfile::tempdir().expect("a temporary folder");
     tone::write_wav(&folder.path().join("tone.wav"), line.tone_hz, TONE_S);
@@ -235,8 +234,8 @@ fn linphone_settings(line: &Line<'_>) -> String {
         ),
         None => ("udp", "sip_port=-1\nsip_tcp_port=0\nsip_tls_port=0", String::new()),
     };
-    // Where there is only loopback, linphone would take itself for offline, and not register. With Opus,
-    // the file that it records would have another rate.
+    // With only loopback, linphone would consider itself offline and not register. With Opus, its recording would have
+    // a different sample rate.
     format!(
         "[sip]\nbind_address={address}\n{ports}\nuse_ipv6=0\n{encryption}\
          auto_net_state_mon=0\nregister_only_when_network_is_up=0\ndefault_proxy=0\n\
@@ -248,7 +247,7 @@ fn linphone_settings(line: &Line<'_>) -> String {
     )
 }
 
-/// The phases of all calls by their numbers, from what a phone has said.
+/// Parses the phase of each call, by ID, from a phone's console output.
 fn phases(said: &str) -> BTreeMap<u32, Phase> {
     let mut phases = BTreeMap::new();
     for line in said.lines() {
@@ -258,7 +257,7 @@ fn phases(said: &str) -> BTreeMap<u32, Phase> {
             let phase = if is_incoming { Phase::Ringing } else { Phase::Calling };
             phases.insert(number, phase);
         }
-        // A prompt may stand before these words.
+        // The console prompt may precede this text.
         let told = line.rsplit_once("Call ");
         let Some((number, told)) = told.and_then(|(_, told)| told.split_once(' ')) else {
             continue;

@@ -1,5 +1,5 @@
-//! Thousands of phones that register at the same moment, as after a power cut. Each has a connection of its own,
-//! repeats what is lost, and comes back when it is told to.
+//! A registration storm: thousands of phones register at once, as after a power cut. Each has its own connection,
+//! retransmits lost requests, and honours Retry-After.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
@@ -23,39 +23,37 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 use crate::phone::Login;
 use crate::phone::message::{Algorithm, Message, authorization};
 
-/// The address of all these phones. The demonstration trusts it, so that it may send as much as thousands of hosts.
+/// The source address of all phones. The demo trusts it, which exempts it from per-source rate limits.
 const HOST: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
-/// The port of the exchange for SIP over TLS.
+/// The PBX's SIP over TLS port.
 const TLS_PORT: u16 = 5_061;
 /// A phone that has not registered within this time gives up.
 const PATIENCE: Duration = Duration::from_secs(90);
-/// Time after which a request is repeated; each further pause is twice as long, up to [`REPEAT_MAX`] (RFC 3261
-/// §17.1.2.2).
+/// The initial retransmission interval, which doubles up to [`T2`] (RFC 3261 §17.1.2.2).
 const REPEAT_FIRST: Duration = Duration::from_millis(500);
-/// See [`REPEAT_FIRST`].
+/// The longest retransmission interval.
 const REPEAT_MAX: Duration = Duration::from_secs(4);
-/// Over a connection nothing is repeated, and after this time it is made anew (timer F).
+/// TLS has no retransmissions; the phone reconnects after this timeout (timer F).
 const ANSWER_MAX: Duration = Duration::from_secs(32);
 
-/// Phones that have registered. Their connections stay until this is dropped.
+/// The registered phones. Their connections stay open until this is dropped.
 pub struct Storm {
-    /// How long each took until it was registered, in seconds, from the moment in which all began.
+    /// Each phone's time to register, in seconds from the start of the storm.
     pub took_s: Vec<f64>,
-    /// How often phones were told to come back later.
+    /// The number of 503 responses.
     pub refused: usize,
     _lines: Vec<Line>,
     _runtime: Runtime,
 }
 
-/// The connection of a phone.
+/// A phone's transport.
 enum Line {
     Datagrams(UdpSocket),
     Encrypted(Box<TlsStream<TcpStream>>),
 }
 
 impl Storm {
-    /// Lets these phones register at once, each at one of the servers: over TLS if `authority` names the certificate
-    /// that vouches for them, otherwise over UDP.
+    /// Registers all phones concurrently, spread across `servers`: over TLS if `ca_file` is given, otherwise over UDP.
     ///
     /// # Panics
     /// If a phone cannot register.
@@ -93,7 +91,7 @@ async fn storm(phones: Vec<(SocketAddr, Login)>, connector: Option<TlsConnector>
     (took_s, refused, lines)
 }
 
-/// Trusts this authority alone.
+/// A TLS connector that trusts only this CA.
 fn connector(authority: &Path) -> TlsConnector {
     let mut roots = RootCertStore::empty();
     let certificate = CertificateDer::from_pem_file(authority).expect("the exchange has written it");
@@ -106,8 +104,7 @@ fn connector(authority: &Path) -> TlsConnector {
     TlsConnector::from(Arc::new(config))
 }
 
-/// Registers, however often that has to be tried. Returns the connection, and how often the phone was told to come
-/// back later.
+/// Retries until registered. Returns the connection and the number of 503 responses.
 async fn register(server: SocketAddr, login: &Login, connector: Option<TlsConnector>) -> (Line, usize) {
     let mut refused = 0;
     loop {
@@ -128,7 +125,7 @@ async fn register(server: SocketAddr, login: &Login, connector: Option<TlsConnec
 
 /// Why a phone has to try again.
 enum Again {
-    /// The exchange has no time for it now, and says when it will.
+    /// The PBX is overloaded, and sent this Retry-After.
     Told(Duration),
     /// The connection was lost.
     Lost,
@@ -147,7 +144,7 @@ impl Line {
         Some(Self::Encrypted(Box::new(stream.ok()?)))
     }
 
-    /// The transport as Via names it, and our end.
+    /// The Via transport name and our local address.
     fn own(&self) -> Option<(&'static str, SocketAddr)> {
         match self {
             Self::Datagrams(socket) => Some(("UDP", socket.local_addr().ok()?)),
@@ -181,7 +178,7 @@ impl Line {
         }
     }
 
-    /// The final answer to a request; `None` if the connection is lost.
+    /// Sends a request and returns its final response; `None` if the connection is lost.
     async fn ask(&mut self, request: &Message) -> Option<Message> {
         let bytes = request.bytes();
         let is_answer = |answer: &Message| {
@@ -215,7 +212,7 @@ impl Line {
     }
 }
 
-/// The first message of a connection that is the answer. Messages without a body follow each other.
+/// Reads messages until one matches. Assumes that none has a body.
 async fn answer_of(stream: &mut TlsStream<TcpStream>, is_answer: impl Fn(&Message) -> bool) -> Option<Message> {
     let (mut read, mut buffer) = (Vec::new(), vec![0; 4_096]);
     loop {
@@ -231,7 +228,7 @@ async fn answer_of(stream: &mut TlsStream<TcpStream>, is_answer: impl Fn(&Messag
     }
 }
 
-/// A registration for ten minutes.
+/// A REGISTER with a ten-minute expiry.
 fn request((transport, own): (&str, SocketAddr), uri: &str, login: &Login) -> Message {
     static NUMBER: AtomicU32 = AtomicU32::new(1);
     let (name, number) = (&login.name, NUMBER.fetch_add(1, Ordering::Relaxed));

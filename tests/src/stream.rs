@@ -1,62 +1,62 @@
-//! A stream of sound as a phone with a jitter buffer notices it: packets are missing, late, or out of their place.
+//! Models an RTP stream as a phone's jitter buffer sees it, counting lost, late and mistimed packets.
 
 use std::time::{Duration, Instant};
 
-/// A phone plays each packet so long after its time. Delays up to that are not heard.
+/// The playout delay. Packets delayed by up to this much still play on time.
 pub const JITTER_BUFFER: Duration = Duration::from_millis(60);
-/// After a pause, a timestamp may differ by so much from the pace of the part before: its packet may be late.
+/// How far a talkspurt's first timestamp may deviate from the previous talkspurt's timeline, since its packet may be
+/// late.
 const PAUSE_SLACK: Duration = Duration::from_millis(250);
 
-/// A packet with sound of 8 kHz.
+/// An RTP packet with 8 kHz audio.
 #[derive(Clone, Copy, Debug)]
 pub struct Packet {
-    /// Its source (SSRC).
+    /// Its SSRC.
     pub source: u32,
     /// Its sequence number.
     pub sequence: u16,
     /// Its timestamp.
     pub timestamp: u32,
-    /// The first one after a pause, as its marker says (RFC 3551 §4.1).
+    /// The marker bit, which starts a talkspurt (RFC 3551 §4.1).
     pub is_first: bool,
-    /// Its samples.
+    /// Its number of samples.
     pub samples: u32,
-    /// It has sound, and no silence.
+    /// Whether it is louder than silence.
     pub is_loud: bool,
 }
 
-/// The packets of a stream so far.
+/// Packet statistics of a stream.
 #[derive(Clone, Debug, Default)]
 pub struct Stream {
-    /// All of them.
+    /// All packets received.
     pub packets: u64,
-    /// Those with sound.
+    /// Non-silent packets.
     pub loud: u64,
-    /// Parts between two pauses.
+    /// Talkspurts started.
     pub parts: u64,
-    /// Packets that are missing by the sequence numbers.
+    /// Packets lost, by sequence number.
     pub missing: u64,
-    /// Packets whose timestamp goes on neither where the one before has ended nor, after a pause, with the time.
+    /// Packets whose timestamp neither continues the previous packet nor, after a pause, matches the elapsed time.
     pub misplaced: u64,
-    /// Packets that came later than the jitter buffer hides.
+    /// Packets that arrived too late for the jitter buffer.
     pub late: u64,
     last: Option<Last>,
 }
 
-/// The last packet.
 #[derive(Clone, Copy, Debug)]
 struct Last {
     packet: Packet,
-    /// The packet of the present part that came earliest for its timestamp.
+    /// The timestamp and arrival time of the least delayed packet in this talkspurt.
     earliest: (u32, Instant),
 }
 
-/// The time that so many samples last.
+/// The duration of this many samples.
 fn duration(samples: u32) -> Duration {
     Duration::from_micros(125) * samples
 }
 
 impl Stream {
-    /// Takes note of a packet that reached the socket at this time.
+    /// Records a packet that reached the socket at `now`.
     pub fn note(&mut self, packet: Packet, now: Instant) {
         self.packets += 1;
         self.loud += u64::from(packet.is_loud);
@@ -66,7 +66,7 @@ impl Stream {
         };
         let step = packet.sequence.wrapping_sub(last.packet.sequence);
         if step == 0 || step >= 0x8000 {
-            // It was sent before the last one, which is missed already.
+            // A reordered packet, which was already counted as missing.
             self.missing = self.missing.saturating_sub(1);
             return;
         }
@@ -77,7 +77,7 @@ impl Stream {
         let (timestamp, at) = last.earliest;
         let since = duration(packet.timestamp.wrapping_sub(timestamp));
         if packet.is_first {
-            // The arrival of the last packet says nothing about the time: it may have been late.
+            // The last packet may have been late, so its arrival time is no reference.
             let is_there = since.abs_diff(now - at) <= PAUSE_SLACK;
             let overlaps = leap >= 0x8000_0000;
             self.misplaced += u64::from(overlaps || !is_there);
@@ -100,7 +100,7 @@ impl Stream {
 mod tests {
     use super::*;
 
-    /// The counts after packets with these numbers, times in ms, timestamps in ms and markers.
+    /// The counters after these packets: (sequence number, arrival in ms, timestamp in ms, marker).
     fn counts(packets: &[(u16, u64, u32, bool)]) -> [u64; 4] {
         let (mut stream, start) = (Stream::default(), Instant::now());
         for (sequence, at, timestamp, is_first) in packets {

@@ -1,4 +1,4 @@
-//! Many simultaneous talks through one node or several, between some callers' phones and one device.
+//! Many concurrent calls from a few phones to one device, through one or more nodes.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -6,32 +6,31 @@ use std::time::Duration;
 use crate::phone::{Call, Phone, Policy};
 use crate::poll::{DEADLINE, eventually};
 
-/// Pause between two new calls: a tenth of the rate that one source may use.
+/// The interval between new calls: a tenth of the per-source rate limit.
 const PAUSE: Duration = Duration::from_millis(20);
-/// An end that sends audio is heard within this time.
+/// A leg counts as having audio if a packet arrived within this time.
 const HEARD: Duration = Duration::from_millis(500);
 
-/// Talks, with both ends of each.
+/// A set of connected calls, with both legs of each.
 pub struct Talks {
-    /// How many calls.
+    /// The number of calls.
     pub calls: usize,
-    /// Their ends, callers first.
+    /// All legs, callers first.
     pub ends: Vec<Call>,
     _callers: Vec<Phone>,
     _device: Phone,
 }
 
 impl Talks {
-    /// `callers` take turns to call this many numbers, beginning with `first`, through `server`.
-    /// `device` answers all of them. When this returns, each end hears the other, and the counts are
-    /// reset.
+    /// Places `count` calls through `server` to consecutive numbers from `first`, round-robin over `callers`. `device`
+    /// answers them all. On return, every leg has audio and the counters are reset.
     ///
-    /// An extension may have 100 live calls. So more talks need more callers.
+    /// An extension is limited to 100 live calls, so more calls need more callers.
     pub fn begin(server: SocketAddr, callers: Vec<Phone>, device: Phone, first: usize, calls: usize) -> Self {
         Self::begin_over(&[server], callers, device, first, calls)
     }
 
-    /// The same through several servers, which take the calls in turn.
+    /// As [`Self::establish`], round-robin over several servers.
     pub fn begin_over(servers: &[SocketAddr], callers: Vec<Phone>, device: Phone, first: usize, calls: usize) -> Self {
         device.set_policy(Policy::Answer { after: Duration::ZERO, talk: None });
         let mut ends: Vec<Call> = (0..calls)
@@ -53,7 +52,7 @@ impl Talks {
         Self { calls, ends, _callers: callers, _device: device }
     }
 
-    /// The two ends of a call that still talks, the caller's first.
+    /// A caller leg and a callee leg that both still have audio.
     pub fn other_call(&self) -> (&Call, &Call) {
         let (callers, called) = self.ends.split_at(self.calls);
         let talks = |end: &&Call| {
@@ -65,7 +64,7 @@ impl Talks {
         (one, other)
     }
 
-    /// How long each end heard nothing, in ms. Checks that each end hears the other now.
+    /// Each leg's longest RTP gap, in ms. Asserts that every leg has audio now.
     pub fn gaps(&self) -> Vec<f64> {
         let heard = |end: &Call| {
             let counts = eventually(DEADLINE, &format!("audio from {}", end.view().peer), || {
@@ -78,7 +77,7 @@ impl Talks {
         self.ends.iter().map(heard).collect()
     }
 
-    /// Half of the callers hang up, and so do the called ends of the other calls.
+    /// Ends half of the calls from the caller's side and the rest from the callee's.
     pub fn end(&self) {
         let (callers, called) = self.ends.split_at(self.calls);
         callers.iter().step_by(2).for_each(Call::hang_up);

@@ -1,4 +1,4 @@
-//! A terminal of a given size with a program in it: sends keys and reads the screen.
+//! Runs a program in a pseudo-terminal of a given size, sends it keystrokes and reads the screen.
 
 use std::fs::File;
 use std::io::{Read, Write};
@@ -10,7 +10,7 @@ use nix::pty::{Winsize, openpty};
 
 use crate::poll::within_time;
 
-/// A program on a screen; killed when dropped.
+/// A program in a pseudo-terminal, killed on drop.
 pub struct Terminal {
     child: Child,
     keys: File,
@@ -24,7 +24,7 @@ impl Terminal {
         let pair = openpty(Some(&size), None).expect("the machine has pseudo terminals");
         let inner = File::from(pair.slave);
         let handle = || inner.try_clone().expect("a file handle can be copied");
-        // `setsid --ctty` makes the screen the program's controlling terminal.
+        // `setsid --ctty` makes the pty the program's controlling terminal.
         let mut wrapped = Command::new("setsid");
         wrapped.args(["--ctty", "--wait"]).arg(command.get_program()).args(command.get_args());
         for (name, value) in command.get_envs() {
@@ -48,7 +48,7 @@ impl Terminal {
         let own = Arc::clone(&screen);
         std::thread::spawn(move || {
             let mut chunk = [0u8; 8_192];
-            // Reading fails after the program and its terminal have ended.
+            // The read fails once the program has exited and the pty is closed.
             while let Ok(length @ 1..) = output.read(&mut chunk) {
                 own.lock().unwrap_or_else(PoisonError::into_inner).process(&chunk[..length]);
             }
@@ -67,12 +67,12 @@ impl Terminal {
         screen.screen().contents()
     }
 
-    /// Waits until the screen's text satisfies `fits`, and returns it.
+    /// Waits until the screen's text satisfies `predicate`, and returns it.
     pub fn wait(&self, within: Duration, fits: impl Fn(&str) -> bool) -> Option<String> {
         within_time(within, || Some(self.text()).filter(|text| fits(text)))
     }
 
-    /// Waits for the program's end. Returns its exit code.
+    /// Waits for the program to exit, and returns its exit code.
     pub fn ended(&mut self, within: Duration) -> Option<i32> {
         within_time(within, || self.child.try_wait().ok().flatten())?.code()
     }

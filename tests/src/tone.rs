@@ -5,9 +5,9 @@ use std::path::Path;
 
 /// Samples per second.
 pub const RATE: u32 = 8_000;
-/// A tone counts as heard if it has at least this share of the energy.
+/// A tone is detected if it has at least this fraction of the energy.
 const SHARE_MIN: f64 = 0.5;
-/// Below this mean square (full scale = 1) a part counts as silence.
+/// The mean square (full scale = 1) below which audio counts as silence.
 const SILENCE: f64 = 1e-5;
 
 /// The sample at position `n` of a tone of `hz` at about half of full scale.
@@ -27,8 +27,8 @@ pub fn write_wav(path: &Path, hz: u32, seconds: u32) {
     writer.finalize().expect("the disk takes a short file");
 }
 
-/// Reads a 16-bit WAV file (the mean of its channels). Returns rate and samples. A file that is
-/// still being written has no length yet: it is read to its present end.
+/// Reads a 16-bit WAV file, downmixed to mono, and returns its rate and samples. A file still being written has no
+/// length yet, so the data is read to the end of the file.
 pub fn read_wav(path: &Path) -> Option<(u32, Vec<i16>)> {
     let bytes = std::fs::read(path).ok()?;
     let word = |at: usize| Some(u16::from_le_bytes(bytes.get(at..at + 2)?.try_into().ok()?));
@@ -56,7 +56,7 @@ pub fn read_wav(path: &Path) -> Option<(u32, Vec<i16>)> {
     Some((rate, mixed))
 }
 
-/// The share (0 to 1) of the energy of `samples` at `hz`, by the Goertzel algorithm.
+/// The fraction (0 to 1) of the energy of `samples` at `hz`, by the Goertzel algorithm.
 pub fn share(samples: &[i16], rate: u32, hz: u32) -> f64 {
     let length = samples.len() as f64;
     let energy: f64 = samples.iter().map(|&s| (f64::from(s) / 32_768.0).powi(2)).sum();
@@ -73,32 +73,32 @@ pub fn share(samples: &[i16], rate: u32, hz: u32) -> f64 {
     (2.0 * power / (length * energy)).min(1.0)
 }
 
-/// The same for a tone that a jitter buffer may shift by less than a hundredth while its delay grows or
-/// shrinks, as it does for many seconds after a stall. Nobody hears that, but over a longer time such a
-/// tone is another one. So each 20 ms are judged by themselves; tones have to be 150 Hz apart.
+/// As [`energy_ratio`], but tolerates the pitch shift (under 1 %) of a jitter buffer that is changing its delay, as it
+/// does for many seconds after a stall. The shift is inaudible, but defeats detection over a long window, so each 20 ms
+/// frame is measured separately. Tones must be 150 Hz apart.
 pub fn share_of_bent(samples: &[i16], rate: u32, hz: u32) -> f64 {
     let parts = samples.chunks_exact((rate / 50) as usize);
     let count = parts.len().max(1) as f64;
     parts.map(|part| share(part, rate, hz)).sum::<f64>() / count
 }
 
-/// The one of `candidates` that is heard in `samples`, if any.
+/// The first of `candidates` detected in `samples`, if any.
 pub fn heard(samples: &[i16], rate: u32, candidates: &[u32]) -> Option<u32> {
     candidates.iter().copied().find(|&hz| share(samples, rate, hz) >= SHARE_MIN)
 }
 
-/// How many of the 100 ms parts of `samples` contain the tone.
+/// The number of 100 ms windows that contain the tone.
 pub fn stretches_with(samples: &[i16], rate: u32, hz: u32) -> usize {
     samples.chunks_exact((rate / 10) as usize).filter(|stretch| share(stretch, rate, hz) >= SHARE_MIN).count()
 }
 
-/// How many of the 100 ms parts of `samples` are louder than silence, whatever they are.
+/// The number of 100 ms windows that are louder than silence.
 pub fn loud_stretches(samples: &[i16], rate: u32) -> usize {
     let stretches = samples.chunks_exact((rate / 10) as usize);
     stretches.filter(|stretch| is_loud(stretch)).count()
 }
 
-/// True for samples that are louder than silence, whatever they are.
+/// Whether the samples are louder than silence.
 pub fn is_loud(samples: &[i16]) -> bool {
     let (threshold, mut energy) = (SILENCE * 10.0 * samples.len() as f64, 0.0);
     samples.iter().any(|sample| {
@@ -131,7 +131,7 @@ mod tests {
 
     #[test]
     fn tones_of_a_mix_are_told_apart_though_one_is_bent() {
-        // One sample more in each packet, as a jitter buffer that grows writes it.
+        // Stretch each packet by one sample, as a growing jitter buffer does.
         let bent = |n: u64| (TAU * 1_330.0 * (n * 160) as f64 / (161.0 * 8_000.0)).sin() * 12_000.0;
         let mix = |n: u64| {
             let whole = [620, 880, 1_040].map(|hz| f64::from(sample(hz, n)));

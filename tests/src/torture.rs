@@ -9,7 +9,7 @@ use Outcome::{Accepted, Malformed, Status, Stray};
 pub enum Outcome {
     /// Passes it to the application.
     Accepted,
-    /// Responds by itself.
+    /// Responds with this status without involving the application.
     Status(u16),
     /// Drops a valid response that matches no transaction.
     Stray,
@@ -19,7 +19,7 @@ pub enum Outcome {
 
 /// One datagram.
 pub struct Case {
-    /// The feature that it has.
+    /// The syntax feature under test.
     pub name: &'static str,
     /// The expected outcome.
     pub outcome: Outcome,

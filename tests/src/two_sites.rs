@@ -1,7 +1,7 @@
 //! Two buildings and a witness on routed subnets, with BGP and a separate carrier network.
 //!
-//! `tests/machines/two-sites.sh` builds the network. In every scenario, the north building loses its calls to the south
-//! and then gets them back.
+//! `tests/machines/two-sites.sh` builds the network. In every scenario, the north building's calls fail over to the
+//! south and then fail back.
 
 pub mod isolation;
 mod traffic;
@@ -33,11 +33,11 @@ const RTP_FILTER: &str = "udp src portrange 20000-29999 and not src net 10.0.0.0
 /// What happens to the north building.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// It loses power while its node leads.
+    /// It loses power while its node is the leader.
     LeaderPowerCut,
-    /// It loses power while the south leads.
+    /// It loses power while the south is the leader.
     FollowerPowerCut,
-    /// Its link to the leading south is cut. Both still reach the witness and the routers.
+    /// Its link to the south, the leader, is cut. Both still reach the witness and the routers.
     LinkCut,
     /// Its daemon is killed, while its BIRD keeps announcing.
     DaemonCrash,
@@ -71,8 +71,8 @@ impl Gaps {
     }
 }
 
-/// Runs a scenario with this many outbound calls beside the inbound ones, and asserts that none is harmed. Returns the
-/// gaps of the failover and the failback, or `None` if a prerequisite is missing.
+/// Runs a scenario with this many outbound calls in addition to the inbound ones, and asserts that all survive. Returns
+/// the gaps of the failover and the failback, or `None` if a prerequisite is missing.
 pub fn run(fault: Fault, outbound_calls: usize) -> Option<[Gaps; 2]> {
     browser::install()?;
     let chromium = programs::fixture("machines/niced-chromium.sh");
@@ -171,12 +171,12 @@ impl TwoSites {
         own.map(|call| format!("{} {}", call["id"], call["epoch"])).collect()
     }
 
-    /// Runs `act` on a host of the script.
+    /// Runs `action` in the namespace of one of the script's hosts.
     fn on<T: Send>(&self, host: &str, act: impl FnOnce() -> T + Send) -> T {
         in_namespace(&format!("{}-{host}", self.cluster.name()), act)
     }
 
-    /// Restarts leaders until this building leads, and waits until every address is in its preferred zone.
+    /// Restarts leaders until this building is elected, and waits until every address is in its preferred zone.
     fn elect(&mut self, building: u8) {
         eventually(2 * DEADLINE, "the building leads", || {
             let nodes = self.api().list("/v1/nodes")?;

@@ -1,23 +1,23 @@
-//! Programs of other projects, as Debian has them. `packaging/dev/unpack.sh` unpacks them; nothing is installed.
-//! They run with the libraries beside them, not those of this machine.
+//! Third-party programs from Debian packages, which `packaging/dev/unpack.sh` unpacks without installing. They run with
+//! the unpacked libraries, not the host's.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use crate::programs;
 
-/// An unpacked package and everything that it needs.
+/// An unpacked package with its dependencies.
 #[derive(Clone)]
 pub struct Unpacked(PathBuf);
 
 impl Unpacked {
-    /// Unpacks a package of Debian unstable, if that was not done before. `None`, with a message, if it cannot
-    /// be had on this machine.
+    /// Unpacks a package from Debian unstable, unless already cached. Reports a skip and returns `None` if it is
+    /// unavailable.
     pub fn new(package: &str) -> Option<Self> {
         Self::get(package, None)
     }
 
-    /// The same for a package of another release, such as `bookworm`.
+    /// As [`Self::new`], from another release, such as `bookworm`.
     pub fn of_release(package: &str, release: &str) -> Option<Self> {
         Self::get(package, Some(release))
     }
@@ -35,16 +35,16 @@ impl Unpacked {
         Some(Self(PathBuf::from(folder.trim())))
     }
 
-    /// Where it is.
+    /// The root directory of the unpacked files.
     pub fn folder(&self) -> &Path {
         &self.0
     }
 
-    /// One of its programs, such as `usr/bin/name`.
+    /// A command for one of its programs, such as `usr/bin/name`.
     pub fn command(&self, program: &str) -> Command {
         let libraries = self.0.join("usr/lib/x86_64-linux-gnu");
         let mut command = Command::new(libraries.join("ld-linux-x86-64.so.2"));
-        // The modules of a program may need libraries in a folder of its name.
+        // A program's modules may need private libraries in a directory named after it.
         let own = libraries.join(program.rsplit('/').next().unwrap_or_default());
         command
             .arg("--library-path")

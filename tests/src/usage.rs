@@ -1,15 +1,15 @@
-//! The resources that a process uses, as the kernel counts them.
+//! Process resource usage, from `/proc`.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
-/// Processor time of all its threads so far, in ms. The kernel counts it in steps of 10 ms.
+/// The CPU time of all its threads, in ms, at the kernel's 10 ms resolution.
 pub fn cpu_ms(process: impl Display) -> f64 {
     cpu_ms_if_running(process, false).expect("the process runs")
 }
 
-/// The same, summed over all processes of this machine and the threads of its kernel. Exited processes count
-/// through their parents. The idle time of the processors is no measure for this: some virtual machines only sample it.
+/// The CPU time of all processes and kernel threads, in ms. Exited processes count through their parents. It is not
+/// derived from idle time, which some virtual machines only sample.
 pub fn machine_cpu_ms() -> f64 {
     let all = std::fs::read_dir("/proc").expect("Linux has it").flatten();
     let numbers = all.filter_map(|one| one.file_name().to_str()?.parse::<u32>().ok());
@@ -37,7 +37,7 @@ pub fn proportional_mib(process: impl Display) -> f64 {
     field(&maps.expect("the process runs"), "Pss:").expect("Linux reports it") / 1_024.0
 }
 
-/// The context switches of each of its threads so far, by the id of the thread.
+/// Its context switches so far, by thread ID.
 pub fn switches(process: impl Display) -> BTreeMap<String, f64> {
     let threads = std::fs::read_dir(format!("/proc/{process}/task")).expect("the process runs");
     let of_thread = |thread: std::fs::DirEntry| {
@@ -51,7 +51,7 @@ pub fn switches(process: impl Display) -> BTreeMap<String, f64> {
 /// The open descriptors of a process.
 #[derive(Clone, Copy, Debug)]
 pub struct Descriptors {
-    /// Files. A store has as many as its data needs.
+    /// Files, whose number grows with the size of the store.
     pub files: usize,
     /// Sockets, pipes and the like.
     pub others: usize,

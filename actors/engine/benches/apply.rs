@@ -1,8 +1,7 @@
-//! Measures one queued call in `apply`, from arrival to end, with few and with many agents, and the
-//! size of its row.
+//! Benchmarks `apply` for one queued call, from arrival to end, with few and many agents, and reports its row size.
 //!
-//! Rows are a map here, so the figures are the decision, the encoding and the hash,
-//! without storage. Run with `cargo bench -p strowger-engine --bench apply`.
+//! Rows are held in a map, so the results cover routing, encoding and hashing, but not storage. Run with `cargo bench
+//! -p strowger-engine --bench apply`.
 
 use std::time::{Duration, Instant};
 
@@ -19,8 +18,8 @@ use strowger_model::ids::{AgentId, CallId, Extension};
 use strowger_model::ports::{EntryMeta, Proposal, RequestId};
 use strowger_model::site::{ExtensionSpec, NumberSpec, QueueSpec, Strategy, Target};
 
-/// A contact centre with this many agents at work, in a queue without wrap-up, so that it is the
-/// same before and after a call.
+/// A contact centre with this many signed-in agents. The queue has no wrap-up, so the state is the same before and
+/// after a call.
 fn centre(agents: u32) -> World {
     let mut site = site::site();
     site.agents.clear();
@@ -39,7 +38,7 @@ fn centre(agents: u32) -> World {
     world
 }
 
-/// Commits one call from arrival to end, each step in an entry of its own. Returns the entries.
+/// Commits one call from arrival to end, one log entry per step, and returns the entries.
 fn life(world: &mut World) -> Vec<(EntryMeta, Vec<Proposal>)> {
     let from = world.log.len();
     let reply = world.invite_at(1, "1001", "4009");
@@ -65,9 +64,9 @@ fn row_bytes() {
     println!("CdrRow:            {:>5} bytes", encode_row(&world.cdr(call)).len());
 }
 
-/// Measures an assignment with many agents and queues: the arrival that is offered at once, and the
-/// end of the call, each an entry of its own, while others wait in vain. The time must not grow
-/// with the callers and agents that the event does not concern.
+/// Measures an assignment with many agents and queues: an arrival that is offered immediately, and the end of the call,
+/// one log entry each, while `waiting` callers cannot be served. The time must not grow with unrelated callers and
+/// agents.
 fn assignments(agents: u32, queues: u32, waiting: u32, rounds: u32) {
     let mut site = site::site();
     let device = |n: u32| format!("sip:a{n}@127.0.0.91");
@@ -75,7 +74,7 @@ fn assignments(agents: u32, queues: u32, waiting: u32, rounds: u32) {
     site.queues = (0..queues)
         .map(|n| {
             let mut spec = QueueSpec::basic(Strategy::LongestIdle, 15_000, 0, 0);
-            // The last queue asks for a skill that nobody has.
+            // The last queue requires a skill that no agent has.
             if n + 1 == queues {
                 spec.skills = SkillRule::AtLeast("none".into(), 1);
             }
@@ -144,7 +143,7 @@ fn lives(bench: &mut Criterion) {
     row_bytes();
     assignments(50, 5, 0, 2_000);
     assignments(500, 50, 0, 2_000);
-    // The time for each, from a tenth of the largest contact centre to the whole of it.
+    // Scale from a tenth of the largest contact centre to its full size.
     for size in [1_000, 3_000, 10_000] {
         assignments(size, 50, size, 2_000);
     }

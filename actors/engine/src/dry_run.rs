@@ -20,7 +20,7 @@ pub struct DryRun {
     pub calls: Vec<CallId>,
     /// The CDRs of those that ended.
     pub cdrs: Vec<CdrRow>,
-    /// What it added to the statistics, by subject and quarter of an hour.
+    /// Statistics deltas, by subject and 15-minute interval.
     pub intervals: BTreeMap<(TenantKey<Subject>, TimeMs), StatsCounters>,
 }
 
@@ -30,7 +30,7 @@ impl Engine {
         self.dry_run_on(&mut NoRows, now, command)
     }
 
-    /// The same with the rows that rules write themselves, such as campaign tasks.
+    /// Like `dry_run`, with a store for the rows that the rules write, such as campaign tasks.
     pub fn dry_run_on(&mut self, rows: &mut dyn Rows, now: TimeMs, command: Command) -> DryRun {
         let meta = EntryMeta { index: self.state.meta.index + 1, stamp_ms: now.0 };
         self.state.batch.is_dry_run = true;

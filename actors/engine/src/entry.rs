@@ -1,5 +1,5 @@
-//! The first and the last of an entry: the state is read at start, with all that is derived from its rows, and the
-//! rows that an entry has touched are written at its end.
+//! Loading and flushing: reads the state and rebuilds its derived indexes at startup, and writes dirty rows at the end
+//! of each log entry.
 
 use strowger_model::acd::callback::CallbackIndex;
 use strowger_model::cluster::meta::{META_KEY, MetaRow};
@@ -17,13 +17,14 @@ use strowger_state::State;
 
 use crate::Engine;
 
-/// Key of the comparison of hashes.
+/// Key of the state hash comparison row.
 const COMPARE_KEY: &[u8] = b"compare";
 
 impl Engine {
     /// Writes what the entry touched and returns the wake-ups.
     pub(crate) fn flush(&mut self, rows: &mut dyn Rows) -> Vec<Wake> {
         let old = if self.state.batch.prune {
+            // Non-short-circuiting `|`: every sweep must run.
             let has_backlog = self.sweep_clients(rows) | self.expire_journals(rows) | self.sweep_jobs(rows);
             let old = self.find_expired(rows, has_backlog);
             self.preserve_jobs(rows, &old);
@@ -33,6 +34,7 @@ impl Engine {
         };
         let batch = std::mem::take(&mut self.state.batch);
         let (mut hasher, mut wakes) = (batch.written, batch.wakes);
+        // Chaining the previous hash keeps a divergence visible until the nodes next compare.
         hasher.update(&self.state.meta.hash);
         let mut writer = Writer { rows, hasher: &mut hasher, wakes: &mut wakes, erases: batch.erases };
         if batch.compare {
@@ -89,6 +91,7 @@ impl Engine {
             writer.delete(table, &key);
         }
         self.state.meta.hash.copy_from_slice(&hasher.finalize().as_bytes()[..16]);
+        // Bypasses the hashing writer, because this row contains the hash.
         rows.put(Table::Meta, META_KEY, encode_row(&self.state.meta));
         wakes
     }
@@ -96,7 +99,7 @@ impl Engine {
     pub(crate) fn load(rows: &dyn RowsRead) -> Self {
         let mut state = State::default();
         if let Some(meta) = rows.get(Table::Meta, META_KEY) {
-            // If not even this row can be read, a newer program wrote it.
+            // If even this row cannot be decoded, a newer binary wrote it.
             state.meta = decode_row(&meta).unwrap_or(MetaRow { feature_level: u32::MAX, ..MetaRow::default() });
         }
         if let Some(row) = rows.get(Table::Meta, COMPARE_KEY) {

@@ -6,7 +6,7 @@ use strowger_state::step::Step;
 
 use crate::ExchangeMachine;
 
-/// Makes the kinds of step in the comma-separated `STROWGER_PANIC_POINT` panic, such as `command Act.Pause`.
+/// Panics on the step kinds listed, comma-separated, in `STROWGER_PANIC_POINT`, such as `command Act.Pause`.
 pub fn from_environment(mut machine: ExchangeMachine) -> ExchangeMachine {
     if let Ok(kinds) = std::env::var("STROWGER_PANIC_POINT") {
         machine.set_failpoint(Some(Arc::new(move |step: &Step| {

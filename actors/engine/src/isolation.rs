@@ -35,7 +35,7 @@ pub(crate) fn isolate<T>(mut rerun: impl FnMut(Trial) -> (thread::Result<T>, Tri
 }
 
 impl Engine {
-    /// Starts a step, or returns the panics for which it is skipped. Normally `describe` is not called.
+    /// Starts a step, or returns its panic record if it is quarantined. `describe` is not called on the fast path.
     pub(crate) fn enter_step(&mut self, describe: impl FnOnce() -> Step) -> Result<Option<Step>, Panics> {
         let (index, now) = (self.state.meta.index, self.state.meta.now);
         let Isolation { failpoint, trial } = &mut self.state.isolation;
@@ -60,7 +60,7 @@ impl Engine {
         Ok(Some(step))
     }
 
-    /// Ends the step that `State::enter_step` returned.
+    /// Ends the step that `enter_step` returned.
     pub(crate) fn leave_step(&mut self, step: Option<Step>) {
         let Some(step) = step else { return };
         if let Some(failpoint) = &self.state.isolation.failpoint {

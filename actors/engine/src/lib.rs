@@ -1,8 +1,8 @@
-//! The rules of the replicated state machine, where every decision is made. [`ExchangeMachine`] applies log entries, and each
-//! domain's folder has its rules and its call `stages`.
+//! The business logic of the replicated state machine. [`ExchangeMachine`] applies log entries, and each domain's
+//! module has its rules and its call `stages`.
 //!
-//! Nothing here touches a socket, a clock, a file or a random source. Time and identity come with each log entry,
-//! so the same log gives the same state on every node, in a test and in the simulator.
+//! Nothing here touches a socket, a clock, a file or a random source. Time and IDs come from the log entry, so the same
+//! log yields the same state on every node, in tests and in the simulator.
 
 mod acd;
 mod breaker;
@@ -45,8 +45,8 @@ use strowger_state::State;
 
 pub use self::machine::ExchangeMachine;
 
-/// The state with the rules that change it. Rust allows no `impl State` in this crate, so the rules are methods of
-/// this wrapper, which dereferences to the state for its queries.
+/// The state plus the rules that mutate it. Rust allows no `impl State` in this crate, so the rules are methods of this
+/// wrapper, which dereferences to the state for queries.
 #[derive(Debug, Default, RefCast)]
 #[repr(transparent)]
 pub struct Engine {

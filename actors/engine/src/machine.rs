@@ -1,5 +1,5 @@
-//! The state machine that Raft drives: decodes entries, answers repeated requests from the reply
-//! window, and shares the state with readers on the same node.
+//! The state machine that Raft drives: decodes entries, deduplicates retried requests through the reply window, and
+//! shares the state with readers on the same node.
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -29,7 +29,7 @@ use crate::Engine;
 use crate::cluster::nodes::RemovalMode;
 use crate::isolation::isolate;
 
-/// The source of [`Changes`]. The observer is told only after the entry's last chance to panic.
+/// The source of [`Changes`]. The observer is notified only once the entry can no longer panic.
 struct ChangedKeys {
     calls: Vec<CallId>,
     closed: Vec<CallRow>,
@@ -71,7 +71,7 @@ struct Applied {
     changes: Option<ChangedKeys>,
 }
 
-/// Replies to one incarnation of one proposer.
+/// Cached replies to one incarnation of one proposer.
 #[derive(Default)]
 struct Window {
     incarnation: IncarnationNumber,
@@ -85,13 +85,13 @@ pub struct ExchangeMachine {
     observer: Option<Arc<dyn Observer>>,
     wakes: Vec<Wake>,
     level: u32,
-    /// The node of this machine, if it is woken only for calls that concern it.
+    /// If set, call wake-ups are filtered to those that concern this node.
     node: Option<NodeId>,
     failpoint: Option<Failpoint>,
 }
 
 impl ExchangeMachine {
-    /// A machine without history, sharing `state` with readers.
+    /// An empty machine that shares `state` with readers.
     pub fn new(state: SharedState, sink: Box<dyn WakeSink>) -> Self {
         Self {
             state,
@@ -105,8 +105,7 @@ impl ExchangeMachine {
         }
     }
 
-    /// The same machine, which wakes `node` only for calls that it owns or may have owned, and for
-    /// those that are over.
+    /// Limits call wake-ups to calls that `node` owns or may have owned, and to those that have ended.
     #[must_use]
     pub fn for_node(mut self, node: NodeId) -> Self {
         self.node = Some(node);
@@ -151,7 +150,7 @@ impl ExchangeMachine {
             Ok(applied) => return applied,
             Err(panic) => panic,
         };
-        // Node 0 stands for a restore or recovery, whose erasures and holds nobody would retry.
+        // Node 0 marks a restore or recovery, whose erasures and holds would never be retried.
         let is_founding = batch.last().is_some_and(|one| one.request.node == 0);
         // Below level 3, an older node may have applied this entry, and could not follow a quarantine.
         if self.roll_back(engine, rows) && engine.has_level(3) && !is_founding {
@@ -210,7 +209,7 @@ impl ExchangeMachine {
         reply
     }
 
-    /// Returns to the start of the entry. The unpublished wake-ups of earlier entries stay.
+    /// Rolls back to the start of the entry. Unpublished wake-ups of earlier entries are retained.
     fn roll_back(&mut self, engine: &mut Engine, rows: &mut dyn Rows) -> bool {
         if !rows.rollback() {
             return false;
@@ -240,7 +239,7 @@ impl ExchangeMachine {
         }
     }
 
-    /// The kept reply of a repeated request, or a refusal when it is out of the window.
+    /// The cached reply to a duplicate request, or a rejection if it has left the window.
     fn repeated(&self, proposal: &Proposal) -> Option<Vec<u8>> {
         let window = self.windows.get(&proposal.request.node)?;
         if proposal.request.incarnation < window.incarnation {
@@ -257,7 +256,7 @@ impl ExchangeMachine {
         (full && proposal.request.sequence < oldest).then(|| encode_reply(&Reply::Refused(Rejection::Forgotten)))
     }
 
-    /// Keeps a reply, in memory and as a row.
+    /// Caches a reply, in memory and as a row.
     fn keep(&mut self, rows: &mut dyn Rows, proposal: &Proposal, reply: &[u8]) {
         let request = proposal.request;
         let window = self.windows.entry(request.node).or_default();
@@ -277,7 +276,7 @@ impl ExchangeMachine {
         }
     }
 
-    /// Takes somebody who was erased out of the replies that are kept. Those requests were answered long ago.
+    /// Scrubs an erased data subject from the cached replies. Those requests were answered long ago.
     fn forget(&mut self, rows: &mut dyn Rows, person: &DataSubject) {
         for (node, window) in &mut self.windows {
             let Window { incarnation, replies } = window;
@@ -324,7 +323,7 @@ impl Machine for ExchangeMachine {
     }
 
     fn is_private(&self, table: Table) -> bool {
-        // All that the refresh of a registration writes.
+        // The tables that a registration refresh writes.
         matches!(table, Table::Meta | Table::Registration | Table::Timer | Table::Reply)
     }
 
@@ -386,7 +385,7 @@ impl Engine {
         }
     }
 
-    /// Closes an entry: notes changed agent states, writes rows, returns wake-ups.
+    /// Finishes an entry: writes the changed rows and returns the wake-ups.
     fn finish(&mut self, rows: &mut dyn Rows) -> Vec<Wake> {
         let calls = self.state.calls.changed().copied();
         self.state.batch.wakes.extend(calls.map(Wake::Call));
@@ -420,9 +419,9 @@ impl Engine {
         self.state.batch.wakes = wakes;
     }
 
-    /// The wake-ups with which `node` takes over the calls that this entry gives it; none without such calls.
-    /// They do not wait until the rows are written: people hear nothing meanwhile, and a takeover begins with
-    /// rows that are in memory. They come once more with all others.
+    /// The wake-ups for calls that this entry fails over to `node`, if any. They are sent before the rows are written,
+    /// because the parties have no audio in the meantime and failover starts from in-memory state. They are sent again
+    /// with the regular wake-ups.
     fn takeover_wakes(&self, node: NodeId, wakes: &[Wake]) -> Vec<Wake> {
         if !wakes.contains(&Wake::Cluster) {
             return Vec::new();
@@ -456,7 +455,7 @@ impl Engine {
 
     /// Applies the command of a proposal, unless it is quarantined.
     fn apply_encoded(&mut self, rows: &mut dyn Rows, bytes: &[u8]) -> Reply {
-        // A panic of the decoder is resumed inside the step.
+        // A decoder panic is resumed inside the step.
         let decoded = catch_unwind(|| decode_command(bytes));
         let command = decoded.as_ref().ok().and_then(Option::as_ref);
         let step = match self.enter_step(|| Step::for_command(command, bytes)) {
@@ -478,7 +477,7 @@ impl Engine {
         reply
     }
 
-    /// Applies one command and whatever follows from it.
+    /// Applies one command and runs the follow-up rules.
     pub(crate) fn apply(&mut self, rows: &mut dyn Rows, command: Command) -> Reply {
         self.update_hours_state();
         let reply = self.execute(rows, command);
@@ -515,7 +514,7 @@ impl Engine {
         self.record_contacts(rows);
         self.advance_tasks(rows);
         self.update_cdr_summaries(rows);
-        // An outcome may say that the customer wants no more calls, whom another agent is just ringing.
+        // A do-not-call outcome may end a call that another agent is placing to the same customer.
         self.record_contacts(rows);
         self.advance_tasks(rows);
         self.process_pending_cases(rows);
@@ -524,7 +523,7 @@ impl Engine {
         self.continue_undos(rows);
         self.dispatch_faxes(rows);
         self.finish_conversations(rows);
-        // After everything by which customers are sorted.
+        // After every rule that affects segmentation.
         self.segment_dirty_customers(rows);
         self.emit_agent_states();
         self.complete_wrap_ups(rows);
@@ -538,7 +537,7 @@ impl Engine {
         reply
     }
 
-    /// Carries out one command, without what follows from it.
+    /// Executes one command, without the follow-up rules.
     pub(crate) fn execute(&mut self, rows: &mut dyn Rows, command: Command) -> Reply {
         match command {
             Command::Tick => {
@@ -655,7 +654,7 @@ impl Engine {
         }
     }
 
-    /// Expires what is due, at most [`limits::EXPIRED_PER_TICK`].
+    /// Fires due deadlines, at most [`limits::EXPIRED_PER_TICK`].
     fn expire(&mut self) {
         for _ in 0..limits::EXPIRED_PER_TICK {
             match self.state.deadlines.first() {
@@ -694,7 +693,7 @@ impl Engine {
             Deadline::EmailIndex(tenant) => self.state.batch.conversations.backfill.extend([tenant]),
             Deadline::Wait(call) => self.wait_due(call),
             Deadline::Clearing(call) => self.clearing_due(call),
-            // The flush that removes them knows when to look again.
+            // The flush that prunes expired rows schedules the next sweep.
             Deadline::LeadLists => self.state.batch.tasks.sweeps_lists = true,
             Deadline::Events => {
                 self.state.batch.tasks.sweeps_lists = true;
@@ -708,7 +707,7 @@ impl Engine {
             }
             Deadline::Callback(id) => self.callback_due(id),
             Deadline::Usage(tenant, extension) => self.usage_due(&(tenant, extension)),
-            // Every command looks at these.
+            // These are evaluated on every command.
             Deadline::Hours(..) | Deadline::Failback | Deadline::RedateSweep => {}
             Deadline::Token(id) => self.token_due(id),
             Deadline::Subscription(tenant, by, tag) => {
@@ -722,7 +721,7 @@ impl Engine {
                 self.end_outage(&id);
             }
             Deadline::Ban(source, account) => self.ban_due(&(source, account)),
-            // Cases are rows: the end of the command reads them.
+            // Cases are stored on disk, so they are read at the end of the command.
             Deadline::Case(tenant, kind) => {
                 self.state.batch.cases.due.insert((tenant, kind));
             }
@@ -736,7 +735,8 @@ impl Engine {
     }
 
     fn given(&mut self, rows: &mut dyn Rows, given: AuthoredCommand) -> Reply {
-        // A level is raised by nodes only: programs recognise that command by its first bytes.
+        // Only nodes raise the feature level, and binaries recognise that command by its first bytes, so it cannot be
+        // wrapped.
         if matches!(*given.command, Command::Given(_) | Command::Raise { .. }) {
             return Reply::Refused(Rejection::Unreadable);
         }

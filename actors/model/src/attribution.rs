@@ -17,7 +17,7 @@ use crate::statistics::counted::CountedFact;
 use crate::statistics::tally::Fact;
 use crate::time::TimeMs;
 
-/// Whom an interaction belongs to. Its iterators may repeat a name.
+/// The attribution of an interaction. Its iterators may repeat a name.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Attribution<'r> {
     /// The client that is billed.
@@ -52,7 +52,7 @@ impl<'r> Attribution<'r> {
         self.queues().any(|queue| queue.as_str() == name)
     }
 
-    /// The queues that handled it, which excludes those it left by overflow. They decide who gets its audio.
+    /// The queues that handled it, excluding those it left by overflow. They determine who may access its audio.
     pub fn handling_queues(self) -> impl Iterator<Item = &'r QueueName> {
         self.inbound_queues().chain(self.campaign_queue)
     }
@@ -106,7 +106,7 @@ impl<'r> Attribution<'r> {
             || self.answers().any(|answer| answer.agent.as_ref() == Some(agent) && answer.at < at)
     }
 
-    /// The agents whom the row names outside its counted facts.
+    /// The agents that the row references outside its counted events.
     pub(crate) fn primary_agents(self) -> impl Iterator<Item = &'r AgentId> {
         let earlier = self.talks().filter_map(|talk| talk.agent.as_ref());
         let listed = self.listed_agents.into_iter().flatten();
@@ -141,7 +141,8 @@ impl CallRow {
         }
     }
 
-    /// The queue that is responsible for the call now. A transfer to somebody who is no agent leaves only the campaign's.
+    /// The queue that is responsible for the call now. After a transfer to a non-agent, only the campaign's queue
+    /// remains.
     pub fn current_queue(&self) -> Option<&QueueName> {
         let attribution = self.attribution();
         if self.visit.is_some() || self.agent.is_some() { attribution.queue() } else { attribution.campaign_queue }
@@ -169,7 +170,7 @@ impl CdrRow {
 }
 
 impl RecordingRow {
-    /// Whom the recording belongs to. Its handling queues are those that can be heard in it.
+    /// The recording's attribution. Its handling queues are those that can be heard in it.
     pub fn attribution(&self) -> Attribution<'_> {
         let last = self.queue.as_ref().filter(|_| self.queue != self.campaign_queue);
         Attribution {

@@ -1,7 +1,7 @@
-//! Live calls as rows: the desired and the observed state of every leg.
+//! Live calls as rows: the desired and observed state of every leg.
 //!
-//! A row says what *should* be; the owner's actor makes it so and reports what it
-//! saw. Rows never hold what is local to a node (ports, transactions, packets).
+//! The owner's call actor reconciles the legs with the row, and reports its observations. Rows never hold node-local
+//! state (ports, transactions, packets).
 
 mod arrival;
 mod caller;
@@ -60,26 +60,26 @@ use crate::targets::canary::CanaryMark;
 use crate::time::TimeMs;
 
 named_enum! {
-    /// Why a call is over, as figures and records count it.
+    /// How a call ended, for statistics and CDRs.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum Disposition {
-        /// Two parties talked.
+        /// Two parties were connected.
         Answered = "answered",
-        /// The caller left before an answer.
+        /// The caller hung up before the answer.
         Abandoned = "abandoned",
         /// The called party was busy.
         Busy = "busy",
-        /// Nobody answered in time.
+        /// The ring timeout expired.
         NoAnswer = "no_answer",
-        /// Refused by a rule or by the called party.
+        /// Rejected by a rule or by the called party.
         Rejected = "rejected",
-        /// Could not be carried out.
+        /// The call could not be completed.
         Failed = "failed",
-        /// Left the queue for another destination by rule.
+        /// Overflowed from the queue to another destination.
         Overflowed = "overflowed",
-        /// Left the queue with a callback.
+        /// The caller left the queue by requesting a callback.
         CallbackTaken = "callback_taken",
-        /// Ended because its node died.
+        /// Dropped by a node failure.
         NodeLost = "node_lost",
         /// The caller used the IVR, and the call ended there.
         SelfService = "self_service",
@@ -88,8 +88,8 @@ named_enum! {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cause {
-    /// SIP final status a caller is given, or that a called party gave; 200 for a
-    /// normal clearing of an answered leg, 487 for a cancelled one.
+    /// The final SIP status sent to the caller or received from the callee: 200 for normal clearing of an answered leg,
+    /// 487 for a cancelled one.
     pub status: u16,
     /// Q.850 cause value.
     pub q850: u16,
@@ -99,41 +99,38 @@ impl Cause {
     pub const NORMAL: Self = Self::new(200, 16);
     /// Cancelled before the answer.
     pub const CANCELLED: Self = Self::new(487, 16);
-    /// Another phone of the same party answered (RFC 3326: cause 200 of SIP).
+    /// Another phone of the same party answered (RFC 3326: SIP cause 200).
     pub const ELSEWHERE: Self = Self::new(487, 26);
     pub const BUSY: Self = Self::new(486, 17);
     pub const NO_ANSWER: Self = Self::new(480, 19);
-    /// The far end has not answered our last request, so it may still count the leg as live (Q.850:
-    /// no user responding).
+    /// Our last request timed out, so the far end may still consider the leg live (Q.850: no user responding).
     pub const SILENCE: Self = Self::new(408, 18);
     pub const NOT_REGISTERED: Self = Self::new(480, 20);
     /// Unallocated number.
     pub const UNKNOWN_NUMBER: Self = Self::new(404, 1);
-    /// The number is at the far end of the trunk over which the call came (Q.850: no route to
-    /// destination).
+    /// The number routes back over the trunk on which the call arrived (Q.850: no route to destination).
     pub const NOT_HERE: Self = Self::new(404, 3);
-    /// The caller may not reach this number.
+    /// The caller is not permitted to dial this number.
     pub const FORBIDDEN: Self = Self::new(403, 21);
-    /// A changed site no longer has the queue or callback that the caller waited for.
+    /// A site change removed the queue or callback that the caller was waiting for.
     pub const REMOVED: Self = Self::new(480, 31);
-    /// The hours are closed, and the caller was told so (Q.850: call rejected).
+    /// Outside opening hours, after the closed announcement (Q.850: call rejected).
     pub const CLOSED: Self = Self::new(480, 21);
-    /// No such SIP dialog, or not any more.
+    /// The SIP dialog does not exist.
     pub const NO_DIALOG: Self = Self::new(481, 41);
-    /// This party has to use encrypted signalling, and its call is in the clear (Q.850: bearer
-    /// capability not authorized).
+    /// The party requires encrypted signalling, but the call is in cleartext (Q.850: bearer capability not authorized).
     pub const NOT_SECURE: Self = Self::new(403, 57);
     pub const NO_CODEC: Self = Self::new(488, 65);
-    /// No circuit or port free.
+    /// No channel or port is available.
     pub const CONGESTION: Self = Self::new(503, 34);
-    /// The extension has as many calls over trunks as it may (Q.850: facility rejected).
+    /// The extension has reached its limit of concurrent trunk calls (Q.850: facility rejected).
     pub const CALLS_OUT: Self = Self::new(403, 29);
-    /// The extension has as many live calls as it may (Q.850: resource unavailable).
+    /// The extension has reached its limit of concurrent calls (Q.850: resource unavailable).
     pub const CROWDED: Self = Self::new(403, 47);
     /// An emergency call took the channel (Q.850: preemption).
     pub const PREEMPTED: Self = Self::new(503, 8);
     pub const FAILURE: Self = Self::new(503, 41);
-    /// The node that owned the call died.
+    /// The call's owner failed.
     pub const NODE_LOST: Self = Self::new(503, 41);
 
     pub(crate) const fn new(status: u16, q850: u16) -> Self {
@@ -171,9 +168,9 @@ pub enum LegRole {
     Extension(Extension),
     /// An agent to whom the call is offered.
     Agent(AgentId),
-    /// A number beyond a trunk.
+    /// An external number, reached over a trunk.
     Trunk(TrunkName, String),
-    /// A supervisor at this extension, who listens to the others and is no party of the talk.
+    /// A supervisor who monitors the call from this extension.
     Supervisor(Extension),
 }
 
@@ -190,9 +187,9 @@ impl LegRole {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Desired")]
 pub enum DesiredLegState {
-    /// In: keep alerting. Out: ring the far end.
+    /// Inbound: keep alerting. Outbound: ring the far end.
     Alert,
-    /// Talk: answer the caller; keep the answered party.
+    /// Answer the caller, or keep an answered party connected.
     Answer,
     End(Cause),
 }
@@ -200,7 +197,7 @@ pub enum DesiredLegState {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename = "Observed")]
 pub enum ObservedLegState {
-    /// Nothing yet.
+    /// Not yet answered.
     Fresh,
     /// Answered, and the answer is committed.
     Answered,
@@ -209,11 +206,11 @@ pub enum ObservedLegState {
 
 #[derive(Clone, Debug, SmartDefault, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LegRow {
-    /// Its id; our tags, Call-IDs and branches are derived from it.
+    /// Our tags, Call-IDs and branches are derived from it.
     pub id: LegId,
     #[default(LegRole::Caller)]
     pub role: LegRole,
-    /// Where it was sent; `None` for the caller's leg.
+    /// The destination; `None` for the caller's leg.
     pub target: Option<LegTarget>,
     #[default(DesiredLegState::Alert)]
     pub want: DesiredLegState,
@@ -223,57 +220,56 @@ pub struct LegRow {
     /// Contact URI of the far end, once known.
     pub remote: Option<String>,
     pub codec: Option<Codec>,
-    /// True while the far end holds.
+    /// The far end has put the call on hold.
     pub held: bool,
     pub started_at: TimeMs,
     /// When its answer was committed.
     pub answered_at: Option<TimeMs>,
     pub ended_at: Option<TimeMs>,
     pub cause: Option<Cause>,
-    /// The far end answered when the leg was already to end.
+    /// The far end answered after the leg was marked for release.
     pub late: bool,
-    /// A new owner resumes the leg from this: the caller's INVITE until it is answered, then the
-    /// dialog. `None` while nothing of the leg can be resumed.
+    /// The state from which a new owner resumes the leg: the caller's INVITE until the answer, then the dialog. `None`
+    /// if the leg is not resumable.
     #[serde(with = "crate::encoding::optional_bytes")]
     pub checkpoint: Option<Vec<u8>>,
-    /// The forward that led to this leg; `None` for a party that was dialled.
+    /// The forward that led to this leg; `None` if the party was dialled directly.
     pub forwarded: Option<ForwardInfo>,
-    /// The address that did not take the call, if the host of the target has others that this call
-    /// has not tried.
+    /// The address that failed, if the target's host resolves to others that this call has not tried.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub other_than: Option<SocketAddr>,
-    /// The epochs of the calls it was in before this one, added up; 0 for a leg that began here. Our
-    /// requests in its dialog count on from there.
+    /// The sum of the epochs of the leg's previous calls; 0 if it started in this one. The numbering of our in-dialog
+    /// requests continues from there.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub epochs: u32,
-    /// The service address at which its audio is, if that is not the address of the call.
+    /// The service address of its media, if different from the call's.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub address: Option<IpAddr>,
-    /// Its party hides its number from other phones. For the caller's leg the call says so.
+    /// Its party withholds its caller ID. For the caller's leg, the flag is in the call's `from`.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub hidden: bool,
-    /// Its party has called a queue in a call in which it was before this one.
+    /// Its party called a queue in one of the leg's previous calls.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub was_served: bool,
-    /// How its sound arrived, once it has ended; `None` if nothing was measured.
+    /// Its media quality, once it has ended; `None` if not measured.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub quality: Option<LegQuality>,
-    /// A command has put the others on hold for its phone, which knows nothing of that.
+    /// Third-party call control put the others on hold on its behalf, without signalling to its phone.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub held_here: bool,
-    /// Its phone is asked to answer by itself.
+    /// Its INVITE requests auto-answer.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub answers: bool,
-    /// The leg that rang at the same phone before. This one waits until that has ended.
+    /// The previous leg to the same phone, which must end before this one is sent.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub after: Option<LegId>,
-    /// How its sound travels.
+    /// RTP or SRTP.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub media: MediaKind,
-    /// Its signalling was encrypted when the far end answered, at least as far as the next host.
+    /// Its signalling was encrypted at the answer, at least to the next hop.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_secure: bool,
-    /// Set for an outside number that rings for Follow Me, a ring group or an agent.
+    /// Set for an external number that rings for Follow Me, a ring group or an agent.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub external: Option<Box<external::ExternalLeg>>,
     /// A campaign's trunk leg that its owner ended without having built an INVITE.
@@ -290,14 +286,13 @@ pub struct LegRow {
     pub invite_epoch: Option<u32>,
 }
 
-/// Further state of an emergency call.
+/// The state specific to an emergency call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Emergency {
     pub number: String,
-    /// When another call was ended to make room for this one; `None` again once an attempt uses the
-    /// room.
+    /// When another call was preempted for this one; reset once an attempt uses the freed channel.
     pub cleared_at: Option<TimeMs>,
-    /// When the next attempt may begin, after every way has failed.
+    /// The earliest time of the next attempt, after every route has failed.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub again_at: TimeMs,
 }
@@ -308,7 +303,7 @@ impl LegRow {
         Self { id, role, started_at, ..Self::default() }
     }
 
-    /// True until its end was seen.
+    /// True until its end is observed.
     pub fn is_live(&self) -> bool {
         self.seen != ObservedLegState::Ended
     }
@@ -322,7 +317,7 @@ impl LegRow {
         self.answered_at.map(|_| self.is_secure)
     }
 
-    /// True for an outgoing leg that has come from another call, and that nobody has answered yet.
+    /// True for an unanswered outbound leg that was moved from another call.
     pub fn rings_from_other_call(&self) -> bool {
         self.epochs > 0 && self.target.is_some() && self.seen == ObservedLegState::Fresh
     }
@@ -332,8 +327,8 @@ impl LegRow {
         self.is_live() && self.checkpoint.is_some()
     }
 
-    /// True for an agent who answered too late to get the caller: the agent may hear a late-answer
-    /// notice, and the record of the call does not wait for this leg.
+    /// True for an agent who answered too late to get the caller. The agent may hear a late-answer notice, and the CDR
+    /// does not wait for this leg.
     pub fn has_answered_late(&self) -> bool {
         self.late && self.is_live() && matches!(self.role, LegRole::Agent(_))
     }
@@ -353,13 +348,13 @@ pub struct CallRow {
     /// Service address it is anchored on.
     #[default(IpAddr::from([0; 4]))]
     pub address: IpAddr,
-    /// Epoch of that address when the owner got the call.
+    /// The address's epoch when the owner acquired the call.
     pub address_epoch: u32,
-    /// Rises with each owner, and never falls when the call goes to another address.
+    /// Increases with each owner, even if the call moves to another address.
     pub epoch: u32,
     /// The node that owns it: the holder of `address` at `address_epoch`.
     pub owner: NodeId,
-    /// It had another owner before, or an earlier incarnation of this one.
+    /// It was taken over from another node, or from an earlier incarnation of this one.
     pub moved: bool,
     /// When the first owner received the INVITE, by its wall clock, until an owner confirms that it was not rejected.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -367,97 +362,95 @@ pub struct CallRow {
     pub from: Caller,
     /// Dialled number.
     pub to: String,
-    /// The customer who calls or is called.
+    /// The calling or called customer.
     pub customer: Option<CustomerId>,
     /// Weight of the customer's tier when the call arrived.
     pub priority: i64,
-    /// The agent the customer would best talk to.
+    /// The customer's preferred agent.
     pub preferred: Option<AgentId>,
-    /// The callback that this call is an attempt of, named by the call in which it was asked for.
+    /// The callback that this call attempts, identified by its requesting call.
     pub callback: Option<CallId>,
-    /// Which attempt of the callback it is; 0 for any other call, and as long as the
-    /// customer has not been dialled. Such a call leaves no record.
+    /// The callback's attempt number; 0 for other calls. It is also 0 until the customer is dialled, and such a
+    /// callback call leaves no CDR.
     pub attempt: u32,
     /// When it arrived.
     pub started_at: TimeMs,
     #[default(Stage::Clearing)]
     pub stage: Stage,
-    /// Its legs; the first is that of the caller, or of the party that was passed on.
+    /// The first leg is the caller or the transferee.
     pub legs: Vec<LegRow>,
-    /// Transfers that its parties asked for, oldest first.
+    /// Requested transfers, oldest first.
     pub transfers: Vec<Transfer>,
-    /// The numbers to which phones that rang for it forward it, and that were not tried yet.
+    /// Untried forwarding targets from the phones that rang.
     pub forward: Option<ForwardTargets>,
-    /// Forwards that led nowhere, oldest first.
+    /// Failed forwards, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub not_forwarded: Vec<ForwardInfo>,
     pub emergency: Option<Emergency>,
-    /// The number outside to which the site sends the caller, instead of the dialled one.
+    /// The external number to which the site routes the call, instead of the dialled one.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub outside: Option<String>,
-    /// Its stay in a queue.
     pub visit: Option<QueueEntry>,
     /// Prompt to be played once after the answer.
     pub greeting: Option<BlobId>,
     pub hold_music: Option<BlobId>,
-    /// The announcement that the agent who answered hears before the caller; `None` once the two
-    /// hear each other.
+    /// The whisper announcement for the answering agent; `None` once agent and caller are bridged.
     pub announcement: Option<BlobId>,
-    /// Queues left for another destination by rule, oldest first.
+    /// Queues that it left for another destination, oldest first.
     pub exits: Vec<QueueExit>,
-    /// Its parts so far, oldest first; those without an end go on.
+    /// Its segments, oldest first. Those without an end are in progress.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub segments: Vec<Segment>,
-    /// When two-way talk began.
+    /// When talk time started.
     pub answered_at: Option<TimeMs>,
-    /// When two-way talk ended.
+    /// When talk time ended.
     pub talk_ended_at: Option<TimeMs>,
     pub agent: Option<AgentId>,
     pub held_since: Option<TimeMs>,
-    /// How long parties held the call, without the hold that goes on, ms.
+    /// The total hold time, excluding the current hold.
     pub held_ms: u64,
-    /// How long somebody was alone in a conference room between two talks there, ms.
+    /// The time that a participant spent alone in a conference room, between periods with others.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub alone_ms: u64,
-    /// How it will be recorded, once decided.
+    /// The disposition and cause for the CDR, once decided.
     pub ending: Option<(Disposition, Cause)>,
-    /// The record is written; only agents who answered too late are still being told so.
+    /// The CDR is written. The row remains only for late-answer notices to agents.
     pub recorded: bool,
-    /// The call in which a party of this one talks on.
+    /// The call to which one of its parties was moved.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub joined: Option<CallId>,
-    /// Supervisors who listen, or have joined the talk.
+    /// Supervisors who monitor the call or have barged in.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub listeners: Vec<CallMonitor>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub recording: Recording,
-    /// Menus and flows in which its callers were, oldest first.
+    /// The IVR menus and flows traversed, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub menus: Vec<MenuVisit>,
-    /// Prompts that they have heard there: each has a number of its own in the call.
+    /// The count of IVR prompts played, which gives each a unique number within the call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub prompts: u32,
     /// The path to the menu or voicemail box that the caller returns to if the chosen target fails.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub return_path: Vec<crate::site::Script>,
-    /// When the caller last returned there, or was otherwise routed afresh.
+    /// When the caller last returned there, or was otherwise rerouted.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub returned_at: TimeMs,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub survey: Option<Survey>,
-    /// What the carrier and the IVR attached to it.
+    /// Data attached by the carrier and the IVR.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub data: data::CallData,
-    /// Outcomes and note of its agents.
+    /// The agents' outcomes and note.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub summary: WrapUpSummary,
-    /// The client company for which it is answered: that of the dialled number, or of the first queue.
+    /// The client that it belongs to: that of the dialled number, or of the first queue.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,
-    /// Facts of it that figures count, oldest first.
+    /// The events counted in statistics, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub counted: Vec<CountedFact>,
-    /// Why the caller had to wait in the last queue; `None` if an agent was offered the call at once.
+    /// Why the caller had to wait in the last queue; `None` if the call was offered immediately.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub hindrance: Option<WaitReason>,
     /// What the caller was hearing at a hangup in a queue or IVR.
@@ -468,28 +461,28 @@ pub struct CallRow {
     pub outage: Option<OutageEncounter>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub canaries: Vec<CanaryMark>,
-    /// The leg that gets no further minute, while the parties hear a tone about that.
+    /// The leg that a limit is about to end, while the warning tone plays.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub last_minute: Option<LegId>,
-    /// The question to a company's own system which customer it is with.
+    /// The customer lookup in an external CRM.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub card: Option<ScreenPop>,
-    /// The tier of the customer when it was known who calls.
+    /// The customer's tier at the time of identification.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub tier: Option<String>,
-    /// The task of a campaign for which a customer is called.
+    /// The campaign task of an outbound call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub task: Option<CallTask>,
     /// The case for which an agent calls the customer.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub case: Option<CaseId>,
-    /// Set for a caller who has proved nothing, and calls from no network or machine that is trusted.
+    /// Set for an unauthenticated caller from an untrusted network or host.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub stranger: Option<GuestState>,
-    /// The source of such a caller, if only few may call from there at once.
+    /// A guest's source address, if its concurrent calls are limited.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub source: Option<IpAddr>,
-    /// Whether the ACK of our answer has to prove that the caller is there.
+    /// Whether the caller's address must be verified by the ACK of our answer.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub ack: AckProof,
     /// The agent who was signed in at the calling extension.
@@ -506,7 +499,7 @@ pub struct CallRow {
     /// Set for a campaign call, callback or fax over a trunk.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub auto_dial: Option<Box<AutoDial>>,
-    /// Since when it has been waiting for `cps_out`.
+    /// When it started waiting for `cps_out`.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub paced_since: Option<TimeMs>,
     /// The caller ID that the originating command chose.
@@ -550,8 +543,7 @@ impl CallRow {
         }
     }
 
-    /// The legs whose far ends talk with each other; none while the call waits, rings or is held for a
-    /// question.
+    /// The legs that are connected to each other; none while the call is queued, ringing or in a consultation.
     pub fn connected_legs(&self) -> impl Iterator<Item = &LegRow> {
         let far = match self.stage {
             Stage::Bridged(Bridged { far }) => Some(far),
@@ -563,13 +555,13 @@ impl CallRow {
         two.chain(several.filter_map(move |leg| self.leg(*leg)))
     }
 
-    /// The legs at the other end for `leg`: everybody its far end talks with.
+    /// The other legs that `leg` is connected to.
     pub fn peers(&self, leg: LegId) -> impl Iterator<Item = &LegRow> {
         let talks = self.connected_legs().any(|one| one.id == leg);
         self.connected_legs().filter(move |one| talks && one.id != leg)
     }
 
-    /// The leg of the agent who is to hear an announcement about the caller, and the announcement.
+    /// The agent's leg that is due a whisper announcement, and the announcement.
     pub fn pending_whisper(&self) -> Option<(LegId, BlobId)> {
         let agent = match &self.stage {
             Stage::Bridged(Bridged { far }) => *far,
@@ -581,7 +573,7 @@ impl CallRow {
         matches!(leg.role, LegRole::Agent(_)).then_some((agent, announcement))
     }
 
-    /// Keeps the time of hold up to date: to be called when a leg or the stage changed.
+    /// Updates the hold time. Call it after every change to a leg or the stage.
     pub fn update_hold_time(&mut self, now: TimeMs) {
         let held = self.is_held();
         match self.held_since {
@@ -594,8 +586,8 @@ impl CallRow {
         }
     }
 
-    /// True while one of two parties that talk holds the other, or asks somebody about it. Several talk
-    /// on while one of them holds.
+    /// True during a consultation, or while either party of a two-party call holds. A conference continues when a
+    /// participant holds.
     pub fn is_held(&self) -> bool {
         let asks = matches!(self.stage, Stage::Consulting(_));
         asks || !self.is_multiparty() && self.connected_legs().any(|leg| leg.is_live() && leg.held)
@@ -605,7 +597,7 @@ impl CallRow {
         self.is_first(leg.id)
     }
 
-    /// True while phones of the dialled party ring.
+    /// True while the called party's phones ring.
     pub fn is_ringing(&self) -> bool {
         matches!(self.stage, Stage::Ringing(_))
     }
@@ -620,7 +612,7 @@ impl CallRow {
         ringing.is_list().then_some(ringing.until)
     }
 
-    /// Lets the phones of an extension ring until then at least.
+    /// Extends an extension's ring timeout to at least `until`.
     pub fn extend_ring_timeout(&mut self, until: TimeMs) {
         if let Stage::Ringing(ringing) = &mut self.stage
             && !ringing.is_list()
@@ -646,13 +638,13 @@ impl CallRow {
         self.address == address || self.legs.iter().any(is_there)
     }
 
-    /// True while the exchange itself calls first: for a callback, a campaign, or an extension that is to call.
+    /// True while the switch originates the call: a callback, a campaign call or click-to-dial.
     pub fn is_switch_originated(&self) -> bool {
         let is_callback = matches!(self.stage, Stage::Dialling(_) | Stage::Offering(_) | Stage::VoicemailPreview(_));
         is_callback || self.is_ringing_first_party() || self.is_unattended() || self.sends_fax
     }
 
-    /// True while phones ring of the extension that is to call: there is no caller's leg yet.
+    /// True while click-to-dial rings the calling extension. There is no caller's leg yet.
     pub fn is_originating(&self) -> bool {
         matches!(self.stage, Stage::Originating(_))
     }
@@ -662,7 +654,7 @@ impl CallRow {
             || matches!(&self.stage, Stage::Connecting(stage) if stage.auto_answer)
     }
 
-    /// True if the exchange has called the caller, who did not dial, and who has not talked yet.
+    /// True if the switch originated the caller's leg, and the call has not been transferred or left a queue.
     pub fn was_originated(&self) -> bool {
         let caller = self.caller().filter(|_| self.callback.is_none());
         let is_called = caller.is_some_and(|caller| {
@@ -677,8 +669,8 @@ impl CallRow {
         matches!(self.stage, Stage::Clearing)
     }
 
-    /// The leg of an agent who has answered a caller of a queue and still hears the announcement
-    /// about the caller: the two have not heard each other yet.
+    /// The leg of an agent who has answered a queue call, but is not bridged yet because the whisper announcement is
+    /// playing.
     pub fn whisper_leg(&self) -> Option<LegId> {
         match self.stage {
             Stage::Bridged(Bridged { far }) => self.announcement.map(|_| far),
@@ -686,18 +678,18 @@ impl CallRow {
         }
     }
 
-    /// True while the call has a place in a queue: until the caller hears the agent.
+    /// True while the call holds a queue position, which lasts until it is bridged to the agent.
     pub fn has_queue_position(&self) -> bool {
         self.is_waiting() || self.whisper_leg().is_some()
     }
 
-    /// The audio for a party on hold, or passed on to somebody who has not answered yet. Without music it hears the
-    /// ringing tone: in silence people think that the call is lost.
+    /// The audio for a party on hold or awaiting a transfer target. Without music it is ringback, since silence
+    /// suggests a dropped call.
     pub(crate) fn hold_audio(&self) -> Audio {
         self.hold_music.map_or(Audio::Ringing, Audio::Music)
     }
 
-    /// The audio that the far end of a leg hears, once its prompts have been played.
+    /// A leg's audio once its prompts have been played.
     pub fn steady_audio(&self, leg: &LegRow) -> Audio {
         let observed = CallObserved {
             greeted: true,
@@ -714,12 +706,12 @@ impl Cause {
 }
 
 impl CallRow {
-    /// The last transfer, without those that failed before the talk was over.
+    /// The last transfer, ignoring those that failed and left the call connected.
     pub fn last_effective_transfer(&self) -> Option<&Transfer> {
         self.transfers.iter().rfind(|one| !one.had_no_effect())
     }
 
-    /// True for the party that has begun the call. In a callback that is the agent.
+    /// True for the originating party. In a callback, that is the agent.
     pub fn is_origin(&self, leg: &LegRow) -> bool {
         match self.callback {
             Some(_) => matches!(leg.role, LegRole::Agent(_)),
@@ -727,7 +719,7 @@ impl CallRow {
         }
     }
 
-    /// True for the party that was dialled, or an agent of the queue that was.
+    /// True for the dialled party, or an agent of the dialled queue.
     pub fn is_dialled(&self, leg: &LegRow) -> bool {
         match &leg.role {
             role if self.callback.is_some() => *role == LegRole::Caller,

@@ -1,4 +1,4 @@
-//! Updates of bounded lists and of maps that hold no empty entries.
+//! Helpers for bounded lists, and for maps that hold no empty entries.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! Commands and replies as they stand in the log. Variants are only ever appended.
+//! The commands and replies in the Raft log. Variants are only ever appended.
 
 mod action;
 pub mod codec;
@@ -67,7 +67,7 @@ use crate::time::TimeMs;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Command {
-    /// Expires what is due. Proposed by the leader when a deadline has passed.
+    /// Fires due deadlines. Proposed by the leader.
     Tick,
     /// A node has started, as a new incarnation.
     NodeUp {
@@ -76,91 +76,89 @@ pub enum Command {
         /// Its API and cluster address.
         address: IpAddr,
         version: String,
-        /// The feature level its program reads.
+        /// The highest feature level that its binary supports.
         level: u32,
         /// It votes, but carries no calls or recordings.
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
         witness: bool,
     },
-    /// An incarnation of a node is over.
+    /// An incarnation of a node has ended.
     NodeDown {
         node: NodeId,
-        /// The incarnation that ended; another one is not touched.
+        /// The incarnation that ended; any other is unaffected.
         incarnation: u64,
     },
     SiteApply(SiteApply),
-    /// A phone registers, refreshes, asks or leaves. Observation.
+    /// A phone adds, refreshes, queries or removes its bindings. Observation.
     Register(Register),
     /// A new INVITE was admitted. Decision of the address holder.
     CallArrived(CallArrived),
-    /// Changes that the owner saw on a call's legs. Observation, merged by leg.
+    /// Leg events that the call's owner observed. Observation, merged by leg.
     CallObserved {
         call: CallId,
-        /// Epoch under which they were seen. Of those that a former owner saw, only the ones count
-        /// that [`Observation::outlives_owner`] names.
+        /// The epoch of the observing owner. From a previous owner, only those that [`Observation::outlives_owner`]
+        /// accepts are applied.
         epoch: u32,
         /// The observations, in order.
         observations: Vec<Observation>,
     },
     /// An operator's or agent's action.
     Act {
-        /// Id chosen by the sender, repeated in the outcome event; empty = no event.
+        /// A correlation id, echoed in the outcome event; if empty, no event is emitted.
         id: String,
         tenant: TenantId,
         action: Action,
     },
     Crm {
-        /// Id chosen by the sender, repeated in the outcome event; empty = no event.
+        /// A correlation id, echoed in the outcome event; if empty, no event is emitted.
         id: String,
         tenant: TenantId,
         change: CrmChange,
     },
-    /// The far ends of legs of lost calls have answered finally. Observation.
+    /// Orphaned legs have received their final responses. Observation.
     Released {
         legs: Vec<LegId>,
     },
-    /// Every node is to tell the hash of its state. Proposed by the leader.
+    /// Requests the state hash of every node. Proposed by the leader.
     Compare,
-    /// The hash of a node's state when it was asked. Observation.
+    /// A node's state hash for a comparison. Observation.
     HashTold {
         node: NodeId,
         incarnation: u64,
-        /// Index of the entry that asked.
+        /// The index of the requesting entry.
         index: u64,
         /// Its hash before that entry.
         hash: [u8; 16],
     },
-    /// A phone answers again, or no more. Observation, committed on a change only.
+    /// A phone became reachable or unreachable. Observation, committed only on change.
     PhoneSeen(PhoneProbeResult),
-    /// Opening hours were worked out further. Proposed by the leader; refused when another
-    /// site is in force than the one they were worked out from.
+    /// Extends the precomputed opening hours. Proposed by the leader; rejected if the site has changed since they were
+    /// computed.
     HoursSet {
         tenant: TenantId,
-        /// Version of the site they were worked out from.
+        /// The site version that they were computed from.
         site_version: u64,
-        /// The times; hours that are not named stay.
+        /// The open intervals. Schedules that are not listed are unchanged.
         times: Vec<OpenTimes>,
     },
-    /// The state begins anew in a cluster founded from a backup. Written once, by the program that
-    /// restores the backup, before any node of the new cluster is up.
+    /// Resets the state for a cluster restored from a backup. The restore tool writes it once, before any node of the
+    /// new cluster is up.
     Refounded,
     /// Holds outbound work after a restore, or releases it.
     RestoreHold(crate::operations::restore_hold::RestoreHoldChange),
-    /// The node that was to hold a service address cannot have it.
-    /// Observation.
+    /// The assigned holder cannot acquire a service address. Observation.
     AddressBarred {
         node: NodeId,
         incarnation: u64,
         address: IpAddr,
         why: AddressBarReason,
     },
-    /// A feature level is put in force. Proposed by the leader; refused while a node reads
-    /// less. A program that does not read it stops before this entry.
+    /// Activates a feature level. Proposed by the leader; rejected while any node lacks support. A binary that does not
+    /// support the level stops before this entry.
     Raise {
         level: u32,
     },
-    /// Changes that the owner saw on a call's legs while it could commit nothing: as
-    /// [`Command::CallObserved`], with the age of each.
+    /// Like [`Command::CallObserved`], for events that the owner observed while it could not commit. Each has its age.
     CallObservedLate {
         call: CallId,
         /// As in [`Command::CallObserved`].
@@ -168,47 +166,44 @@ pub enum Command {
         /// The observations, in order.
         observations: Vec<DelayedObservation>,
     },
-    /// All that a node finds wrong with itself. Observation, committed on a change only.
+    /// A node's local alarms. Observation, committed only on change.
     Conditions {
         node: NodeId,
         incarnation: u64,
-        /// The whole list.
+        /// The complete list.
         conditions: Vec<NodeAlarm>,
     },
-    /// A destination of a trunk answers again, or no more. Observation, committed on a change
-    /// only.
+    /// A trunk destination became reachable or unreachable. Observation, committed only on change.
     DestinationSeen(DestinationProbeResult),
-    /// A node that could not have a service address can have it now. Observation.
+    /// A barred node can hold the service address again. Observation.
     AddressFree {
         node: NodeId,
         incarnation: u64,
         address: IpAddr,
     },
-    /// A node reports its networks and the room on its disk. Observation, committed on a change
-    /// only.
+    /// A node reports its networks and disk space. Observation, committed only on change.
     HostTold {
         node: NodeId,
         incarnation: u64,
-        /// Networks and disk.
         host: HostReport,
     },
-    /// An earlier site is put in force again. Passwords of extensions that leave with it are
-    /// kept, because the later site may come back.
+    /// Reactivates an earlier site. Passwords of the extensions that this removes are retained, because the later site
+    /// may be restored.
     SiteReturned(SiteApply),
-    /// Passwords were guessed at. Observation, a summary every few seconds at most.
+    /// A summary of failed logins. Observation, at most one every few seconds.
     LoginsFailed {
-        /// The node they were tried at.
+        /// The node that received them.
         node: NodeId,
         /// By source, at most [`crate::limits::FAILED_LOGINS_TOLD`].
         failed: Vec<FailedLogins>,
     },
-    /// A carrier's registrar has answered us, or not. Observation, committed on a change only.
+    /// The state of our registration with a carrier. Observation, committed only on change.
     RegistrarSeen(RegistrarReport),
-    /// A command that a person or program gave through the interface, with its author.
+    /// A command submitted through the API, with its author.
     Given(AuthoredCommand),
     TokenCreate {
         spec: TokenSpec,
-        /// How long it is valid, ms; `None` = until it is revoked.
+        /// Its lifetime; `None` = until revoked.
         lasts_ms: Option<u64>,
         /// Options for CTI connectors.
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -227,46 +222,46 @@ pub enum Command {
         revision: u64,
         change: UserChange,
     },
-    /// Adds phones that get their settings from the exchange: all of them, or none.
+    /// Adds provisioned phones atomically.
     PhonesAdd {
         /// The phones, at most [`crate::limits::PHONES_PER_COMMAND`].
         phones: Vec<PhoneSpec>,
-        /// Changes those that are there already. They keep their passwords.
+        /// Updates existing phones, which keep their passwords.
         replace: bool,
     },
-    /// Removes a phone. Its login ends.
+    /// Removes a phone, and revokes its credentials.
     PhoneRemove {
         phone: Mac,
     },
-    /// Lets a phone fetch a password once more.
+    /// Allows a phone to fetch a password again.
     PhoneRenew {
         phone: Mac,
     },
-    /// A phone fetches its settings and may get a password. Committed before it is answered.
+    /// A phone fetches its configuration, and may be issued a password. Committed before the response is sent.
     PhoneFetch {
         phone: Mac,
-        /// The address that asks.
+        /// The request's source address.
         from: IpAddr,
-        /// A new password, sealed under [`phone_secret`]. It counts if one is due.
+        /// A new password, sealed under [`phone_secret`]. It is used only if one is due.
         ///
-        /// [`phone_secret`]: crate::state::engine::store::phone_secret
+        /// [`phone_secret`]: crate::keys::phone_secret
         secret: Vec<u8>,
     },
-    /// A phone subscribes to what the phones of an extension do, goes on with that, or ends it.
+    /// A phone creates, refreshes or ends a subscription to an extension's state.
     Subscribe(Subscribe),
-    /// A phone does not know its subscription any more, or does not answer. Observation.
+    /// A phone no longer recognises its subscription, or does not respond. Observation.
     SubscriptionLost {
         tenant: TenantId,
-        /// The extension of the phone.
+        /// The subscriber's extension.
         by: Extension,
         /// Our tag in the dialog.
         tag: String,
-        /// When the subscription was renewed last, as the node knows it.
+        /// The subscription's last refresh, as known to the node.
         renewed: u64,
     },
-    /// Begins a call for an extension.
+    /// Originates a call for an extension.
     Dial {
-        /// Id chosen by the sender, repeated in the outcome event; empty = no event.
+        /// A correlation id, echoed in the outcome event; if empty, no event is emitted.
         id: String,
         tenant: TenantId,
         wish: Dial,
@@ -276,12 +271,11 @@ pub enum Command {
         recording: RecordingId,
         change: RecordingChange,
     },
-    /// The first sound of recordings is to be written. Those that have no key yet get these.
+    /// Supplies encryption keys for recordings whose first audio is about to be written. Existing keys are kept.
     RecordingKeys {
         keys: Vec<SealedKey>,
     },
-    /// A node has all sound of recordings on its disk, or a copy of its own is whole no more.
-    /// Observation.
+    /// A node has stored complete replicas of recordings, or found a replica damaged. Observation.
     RecordingCopies {
         node: NodeId,
         copies: Vec<AudioReplica>,
@@ -291,10 +285,9 @@ pub enum Command {
         message: RecordingId,
         change: VoicemailChange,
     },
-    /// A duty that one node carries out for all has come so far.
+    /// Advances the cursor of a cluster-wide job.
     Progress(JobCursor),
-    /// A node has noticed sources that guess passwords or search for accounts. Observation, two a second at
-    /// most.
+    /// A node has detected password guessing or account scanning. Observation, at most two per second.
     Suspects {
         node: NodeId,
         /// The sources, at most [`crate::limits::SUSPECTS_TOLD`].
@@ -303,13 +296,13 @@ pub enum Command {
     BanLift {
         source: IpAddr,
     },
-    /// Keeps a statement as its client company gets it. The first one of a month stays.
+    /// Stores a client's issued statement. The first one for a month is final.
     Statement(StatementRow),
     /// Opens or changes a quality review.
     Review(crate::quality::ReviewChange),
-    /// Takes nothing from an address or network for a while.
+    /// Temporarily bans an address or network.
     BanAdd(NewBan),
-    /// Like [`Command::SiteReturned`], and restores the data of objects that were removed since.
+    /// Like [`Command::SiteRevert`], and restores the data of objects that were removed since.
     SiteRollback {
         /// The earlier site.
         site: SiteApply,
@@ -318,7 +311,7 @@ pub enum Command {
     },
     /// The CDR of an emergency call or callback that a node connected without quorum. Idempotent.
     LocalCallEnded(Box<CdrRow>),
-    /// Adds or replaces blocklist entries: all of them, or none.
+    /// Adds or replaces blocklist entries atomically.
     Block(Vec<BlockRow>),
     /// Removes the blocklist entry with this pattern.
     Unblock(TenantId, String),
@@ -361,7 +354,7 @@ pub enum Command {
         tenant: TenantId,
         agent: crate::ids::AgentId,
         queue: crate::ids::QueueName,
-        /// The duration; `None` ends the loan.
+        /// The duration; `None` ends the temporary assignment.
         for_ms: Option<u64>,
     },
     /// The leader sets the date that a majority of clocks supports.
@@ -420,15 +413,15 @@ impl Command {
     }
 }
 
-/// A command with its author. It is refused if the author's token is not valid any more by the time
-/// of the commit, whatever the node knew that took the command.
+/// A command with its author. It is rejected if the author's token is invalid at commit time, even if the proposing
+/// node accepted it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename = "Given")]
 pub struct AuthoredCommand {
     pub author: Author,
-    /// The operation, as the audit trail shows it.
+    /// The operation's name in the audit trail.
     pub what: String,
-    /// The thing it is done to; may be empty.
+    /// The object of the operation; may be empty.
     pub on: String,
     pub command: Box<Command>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -443,54 +436,54 @@ pub struct FailedLogins {
     pub source: IpAddr,
     /// The account tried last.
     pub account: String,
-    /// How many since the last summary.
+    /// Failures since the last summary.
     pub count: u64,
 }
 
-/// Changes of customers, records and cases. Decisions.
+/// Changes to customers, records and cases. Decisions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CrmChange {
-    /// Makes a customer or replaces the profile of one.
+    /// Creates a customer, or replaces its profile.
     Put {
-        /// The profile; one without id is given one.
+        /// An id is generated if it has none.
         profile: Profile,
-        /// Version it was made from, 0 for a new customer; `None` replaces any.
+        /// The expected current version, 0 for a new customer; `None` skips the check.
         expected: Option<u64>,
     },
-    /// Removes a customer with the timeline, the records and the history.
+    /// Deletes a customer with its timeline, records and history.
     Delete {
         customer: CustomerId,
     },
-    /// Takes in the next rows of a file.
+    /// Imports the next rows of a file.
     Import(ImportBatch),
-    /// The same, and adds these numbers to the global DNC list on behalf of the import.
+    /// Like [`CrmChange::Import`], and adds these numbers to the global DNC list on behalf of the import.
     ImportWithDnc(Box<ImportBatch>, Vec<E164>),
     UndoImport(crate::ids::ImportRunId),
     /// Completes the case action with this job item, and stores these fields on its case.
     CaseJob(crate::operations::job::QueueId, String, crate::call::data::Variables),
-    /// Says which customer a live call is with.
+    /// Associates a live call with a customer.
     Attach {
         call: CallId,
-        /// The customer; `None` when it is none after all.
+        /// `None` removes the association.
         customer: Option<CustomerId>,
     },
-    /// Notes something about a periodic copy. Its rows come with [`CrmChange::Import`].
+    /// Updates the state of a periodic CRM sync. Its rows arrive in [`CrmChange::Import`].
     Copy {
         copy: CopyName,
         note: SyncUpdate,
     },
-    /// A company's own system was asked whose number it is.
+    /// The result of a screen pop lookup in an external CRM.
     Card(ScreenPopResponse),
-    /// A company's own system has taken calls, or will never take them.
+    /// An external CRM has accepted, or permanently rejected, these write-backs.
     Written {
         crm: CrmName,
-        /// The calls, by the numbers in their keys; at most [`crate::limits::OWED_WRITTEN`].
+        /// Their outbox sequence numbers; at most [`crate::limits::OWED_WRITTEN`].
         calls: Vec<u64>,
     },
     PutRecord {
-        /// The content; one without id is given one.
+        /// An id is generated if it has none.
         content: RecordContent,
-        /// Version it was made from, 0 for a new record; `None` replaces any.
+        /// The expected current version, 0 for a new record; `None` skips the check.
         expected: Option<u64>,
     },
     /// Removes a record with its history.
@@ -503,40 +496,39 @@ pub enum CrmChange {
     DeleteCase {
         case: CaseId,
     },
-    /// Ends the work on a talk.
+    /// Submits a call's wrap-up.
     EndTalk(Box<WrapUpSubmission>),
-    /// Goes on with sorting all customers anew.
+    /// Advances the re-segmentation of all customers.
     Sort {
-        /// Version of the site by whose rules it was worked out.
+        /// The site version whose rules were applied.
         site_version: u64,
         step: SegmentationStep,
     },
     Task(TaskChange),
-    /// Begins to erase a person, with everything that speaks of nobody else. The rest follows by
-    /// [`CrmChange::EraseOn`].
+    /// Starts erasing a person, and all data that concerns only them. [`CrmChange::ContinueErasure`] handles the rest.
     Erase(EraseRequest),
-    /// Erases the next rows of a person. Proposed by the node that searches for them.
+    /// Erases a person's next batch of rows. Proposed by the node that scans for them.
     EraseOn(EraseBatch),
-    /// Keeps what an agent has begun to write about a talk, in the place of what was kept before.
+    /// Saves an agent's wrap-up draft, replacing the previous one.
     Draft(AgentId, Box<WrapUpDraft>),
-    /// An agent calls the customer who waits for a case.
+    /// An agent calls the customer of a case.
     CallFor(AgentId, CaseId),
-    /// Makes a customer of somebody unknown who is in a live call.
+    /// Creates a customer for the unknown party of a live call.
     Meet {
         call: CallId,
-        /// The profile; one without id is given one. The client company is that of the call.
+        /// An id is generated if it has none. The client is that of the call.
         profile: Profile,
     },
-    /// Makes one customer of two: everything of the first goes over to the second.
+    /// Merges the first customer into the second.
     Merge(CustomerId, CustomerId),
-    /// An agent writes down in a talk what the customer may buy.
+    /// An agent records a sales lead during a call.
     Lead(Box<LeadInput>),
     /// Books, moves or ends the appointment of a case.
     Appointment(CaseId, crate::crm::case::appointment::AppointmentChange),
     Visit(Box<crate::crm::interaction::OnSiteVisit>),
     /// An agent in wrap-up skips the required fields of this call.
     SkipFields(AgentId, CallId, crate::desktop::notes::FieldSkipReason),
-    /// An agent has opened the answer to this usual question.
+    /// An agent has opened this FAQ entry.
     FaqOpened(String),
     /// An agent has confirmed the value of this key field with the customer.
     Confirm(CustomerId, String),
@@ -547,9 +539,9 @@ pub enum CrmChange {
 pub struct PhoneProbeResult {
     pub tenant: TenantId,
     pub phone: PhoneName,
-    /// The status it failed with, 408 for silence; `None` when it answers.
+    /// The failure status, 408 for a timeout; `None` if reachable.
     pub failed: Option<u16>,
-    /// The contact that was asked, if it was not the whole phone: one that had not answered a call.
+    /// Set if only one contact was probed, after it did not respond to a call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub contact: Option<String>,
 }
@@ -559,13 +551,13 @@ pub struct PhoneProbeResult {
 pub struct DestinationProbeResult {
     pub tenant: TenantId,
     pub trunk: TrunkName,
-    /// The destination, as the site writes it.
+    /// The destination, in site file format.
     pub destination: String,
-    /// The status it failed with, 408 for silence; `None` when it answers.
+    /// The failure status, 408 for a timeout; `None` if reachable.
     pub failed: Option<u16>,
 }
 
-/// How our registration at a trunk's carrier stands, as the node sees it that keeps it.
+/// The state of a trunk's outbound registration, as reported by the node that maintains it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "RegistrarSeen")]
 pub struct RegistrarReport {
@@ -573,19 +565,19 @@ pub struct RegistrarReport {
     pub trunk: TrunkName,
     /// The service address that is registered.
     pub address: IpAddr,
-    /// Epoch of that address as the node knows it.
+    /// The address's epoch, as known to the node.
     pub epoch: u32,
-    /// The registrar has the address.
+    /// The registration is active.
     pub is_up: bool,
     /// The last attempt failed.
     pub is_failing: bool,
-    /// The last answer, in words.
+    /// A description of the last response.
     pub answer: String,
     /// The realm of the registrar's first challenge.
     pub realm: Option<String>,
-    /// The proxies that calls pass, the nearest first.
+    /// The route set for calls, nearest proxy first.
     pub route: Vec<String>,
-    /// The server of the registrar that accepted the registration last.
+    /// The registrar server that last accepted the registration.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub server: Option<SocketAddr>,
 }
@@ -593,31 +585,31 @@ pub struct RegistrarReport {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SiteApply {
     pub site: Arc<Site>,
-    /// Its text, kept for `site show`, `history` and `rollback`.
+    /// The source text, stored for `site show`, `history` and `rollback`.
     pub text: String,
-    /// Version it was compared with; refused when another is in force by now.
+    /// The version that it was diffed against. It is rejected if another version is active.
     pub base: u64,
-    /// Sealed secrets of extensions that are new or changed, of accounts at carriers
-    /// ([`account_secret`]), and of look-ups ([`lookup_secret`]). Others stay. Those that they replace come along under
-    /// the names of [`versioned_secret`].
+    /// The sealed secrets of new or changed extensions, carrier accounts ([`account_secret`]) and lookups
+    /// ([`lookup_secret`]). Other secrets are unchanged. The replaced values are included under their
+    /// [`versioned_secret`] names.
     ///
-    /// [`account_secret`]: crate::state::engine::store::account_secret
-    /// [`versioned_secret`]: crate::state::engine::store::versioned_secret
-    /// [`lookup_secret`]: crate::state::engine::store::lookup_secret
+    /// [`account_secret`]: crate::keys::account_secret
+    /// [`versioned_secret`]: crate::keys::versioned_secret
+    /// [`lookup_secret`]: crate::keys::lookup_secret
     pub secrets: Vec<(Extension, Vec<u8>)>,
-    /// When its hours are open, worked out for the days to come.
+    /// Its opening hours, precomputed for the coming days.
     pub times: Vec<OpenTimes>,
 }
 
 #[derive(Clone, Debug, SmartDefault, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallArrived {
     pub tenant: TenantId,
-    /// Service address the INVITE came to.
+    /// The service address that received the INVITE.
     #[default(IpAddr::from([0; 4]))]
     pub address: IpAddr,
-    /// The node that admitted it; refused unless it holds `address`.
+    /// The admitting node. The call is rejected unless that node holds `address`.
     pub node: NodeId,
-    /// Epoch of the address as that node knows it.
+    /// The address's epoch, as known to that node.
     pub epoch: u32,
     pub from: Caller,
     /// Dialled number.
@@ -626,30 +618,29 @@ pub struct CallArrived {
     pub sip_call_id: String,
     /// Contact URI of the caller.
     pub remote: Option<String>,
-    /// The called number with its country code, when it leads out of the exchange.
+    /// The called number, if it is external.
     pub called: Option<E164>,
-    /// The INVITE from which a new owner of the call resumes it; `None` when it is too large to be
-    /// kept.
+    /// The INVITE, from which a new owner can resume the call; `None` if it is too large to store.
     #[serde(with = "crate::encoding::optional_bytes")]
     pub checkpoint: Option<Vec<u8>>,
-    /// The leg whose place the caller wants (Replaces, RFC 3891).
+    /// The leg that the caller replaces (Replaces, RFC 3891).
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub replaces: Option<OtherLeg>,
-    /// The numbers outside of the extension that calls, by which its customer is found; at most
+    /// The calling extension's external numbers, for the customer lookup; at most
     /// [`limits::KNOWN_AS`](crate::limits::KNOWN_AS).
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub known_as: Vec<E164>,
     /// Call data from a trunk's INVITE. Needs feature level 2.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub data: Variables,
-    /// The caller has proved nothing, and calls neither from a trusted network nor from the node's own machine:
-    /// until something comes from there, agents are rung for everybody else first.
+    /// The caller is unauthenticated, and neither on a trusted network nor on the node's own host. Other callers get
+    /// agents first until its media arrives.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_stranger: bool,
-    /// The address from which a caller has come who has proved nothing, if only few may call from there at once.
+    /// A guest's source address, if its concurrent calls are limited.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub source: Option<IpAddr>,
-    /// Whether the ACK of our answer has to prove that the caller is there.
+    /// Whether the caller's address must be verified by the ACK of our answer.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub ack: AckProof,
     /// The node's wall clock when it began to wait for this commit. Needs feature level 3.
@@ -664,61 +655,61 @@ impl CallArrived {
     }
 }
 
-/// The machine's answer to a command.
+/// The state machine's reply to a command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reply {
     Done,
-    /// The call exists; its row says what to do.
+    /// The call was created; its row has the desired state.
     Call {
         call: CallId,
         /// The caller's leg.
         leg: LegId,
     },
-    /// The call was refused at once and is recorded.
+    /// The call was rejected immediately, and its CDR written.
     CallRefused(Cause),
-    /// The bindings of the extension now, with their ends.
+    /// The extension's current bindings, with their expiry times.
     Registered {
-        /// Time of the commit, to tell remaining lifetimes.
+        /// The commit time, for computing the remaining lifetimes.
         now: TimeMs,
         /// Live bindings.
         bindings: Vec<Binding>,
     },
     Site {
-        /// Rises by one with each change.
+        /// Incremented with each change.
         version: u64,
     },
-    /// Refused; nothing changed.
+    /// Rejected; nothing changed.
     Refused(Rejection),
     Customer {
         /// The id, which may have been minted.
         id: CustomerId,
         version: u64,
     },
-    /// How far the import has come.
+    /// The import's progress.
     Import(ImportRow),
     UndoStarted {
-        /// The log index from which its run shows that.
+        /// The log index from which the import run reflects it.
         index: u64,
     },
-    /// Done as far as one command goes; propose it again for the rest.
+    /// Partially done; propose the command again to continue.
     More,
     Token {
         token: TokenId,
         ends_at: Option<TimeMs>,
     },
     AdminRenewed {
-        /// How often that has happened now.
+        /// The total number of renewals.
         renewals: u64,
     },
-    /// The phones are as wished.
+    /// The phones were provisioned.
     Phones {
         added: u64,
-        /// Those that were there and are different now.
+        /// Existing phones that were updated.
         changed: u64,
     },
-    /// A phone may be given its settings.
+    /// The phone may be sent its configuration.
     PhoneSettings {
-        /// Its sealed password, if it gets it with them.
+        /// Its sealed password, if that is to be included.
         secret: Option<Vec<u8>>,
     },
     Record {
@@ -746,7 +737,7 @@ pub enum Reply {
     },
     /// Another execution holds the idempotency key, or has completed the request. Nothing was changed.
     KeyTaken {
-        /// The log index from which the key's row shows that.
+        /// The log index from which the key's row reflects it.
         index: u64,
     },
 }
@@ -758,32 +749,32 @@ pub enum Reply {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[serde(rename = "Refusal")]
 pub enum Rejection {
-    /// The bytes are not a command this version knows.
+    /// This version cannot decode the command.
     #[error("the command cannot be read")]
     Unreadable,
-    /// The sender's epoch or incarnation is over.
+    /// The sender's epoch or incarnation is outdated.
     #[error("the sender's view is out of date")]
     Stale,
-    /// The same request was answered too long ago to repeat the answer.
+    /// A retry of a request whose cached reply has expired.
     #[error("the request is too old")]
     Forgotten,
     #[error("no such {0}")]
     NotFound(String),
-    /// A REGISTER older than one already carried out.
+    /// A REGISTER older than one already applied.
     #[error("an older REGISTER came late")]
     OutOfOrder,
     #[error("too many contacts")]
     TooManyContacts,
-    /// Makes no sense in the present state.
+    /// Invalid in the current state.
     #[error("{0}")]
     Conflict(String),
-    /// The author's token was revoked or has ended.
+    /// The author's token was revoked or has expired.
     #[error("the token is not valid any more")]
     Unauthorized,
-    /// No task can be called now.
+    /// No task is due.
     #[error("{0}")]
     NobodyDue(String),
-    /// So many callers wait for the agent, and they come first.
+    /// This many queued callers take precedence for the agent.
     #[error("callers wait for this agent, and come first: {0}")]
     CallersWait(u64),
     /// The command, or a recent one about the same subject, panicked at this log index.
@@ -810,7 +801,7 @@ pub enum Rejection {
 }
 
 impl Reply {
-    /// True if the answer to a request names a person.
+    /// True if the reply refers to this data subject.
     pub fn mentions(&self, person: &DataSubject) -> bool {
         match self {
             Self::Customer { id, .. } => person.is_customer(Some(id)),

@@ -9,45 +9,45 @@ use crate::ids::{
     AgentId, CallId, CustomerId, Extension, HoursName, InteractionId, KindName, LegId, QueueName, TenantId, TokenId,
 };
 
-/// The reasons for deadlines, with the row each is about.
+/// A deadline, with the key of its row.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Deadline {
-    /// An offer is missed, a passed-over agent may be asked again, more agents may serve,
-    /// the wait for one agent is over, or the phones of an extension have rung long enough.
+    /// An offer times out, a skipped agent becomes eligible again, the agent pool widens, the wait for a preferred
+    /// agent ends, or an extension's ring timeout expires.
     Call(CallId),
-    /// Wrap-up is over, a failed phone may be rung again, or a pause has lasted too long.
+    /// Wrap-up ends, a failed phone may be retried, or a pause exceeds its limit.
     Agent(TenantId, AgentId),
-    /// A binding ends.
+    /// A binding expires.
     Registration(TenantId, Extension),
-    /// The legs of an ended call should be gone by now.
+    /// The legs of an ended call should have cleared by now.
     Clearing(CallId),
-    /// Old events and call records go.
+    /// Old events and CDRs are pruned.
     Events,
-    /// A caller has waited as long as the queue allows.
+    /// A caller reaches the queue's maximum wait.
     Wait(CallId),
-    /// An orphaned leg is given up.
+    /// An orphaned leg expires.
     Leftover(LegId),
-    /// A place is no longer kept.
+    /// A saved queue position expires.
     Place(TenantId, QueueName, String),
-    /// A callback waits again.
+    /// A callback's timer expires, for example to requeue it.
     Callback(CallId),
-    /// The use of trunks by an extension is usual again.
+    /// An extension's trunk usage is back to normal.
     Usage(TenantId, Extension),
-    /// Hours may open or close.
+    /// Business hours may open or close.
     Hours(TenantId, HoursName),
-    /// An access token ends.
+    /// An access token expires.
     Token(TokenId),
-    /// A subscription ends: of this extension, with this tag.
+    /// This extension's subscription with this tag expires.
     Subscription(TenantId, Extension, String),
-    /// A talk over a trunk needs a further minute, or has none left.
+    /// A trunk call must be charged for another minute, or has run out of budget.
     Minute(LegId),
-    /// A source is no longer held back, or an account there.
+    /// The ban of a source address, or of one account at that address, expires.
     Ban(IpAddr, String),
-    /// The owner of a case of this kind is to be told of a date.
+    /// An owner notification is due for a case of this type.
     Case(TenantId, KindName),
-    /// An owner has left the site, and still has cases.
+    /// An owner who was removed from the site still has cases.
     CasesOf(TenantId, CaseOwner),
-    /// Some things of a customer who was merged into another one still have to go over.
+    /// A merged customer still has rows to move to the target.
     Merge(TenantId, CustomerId),
     /// A leg that was answered in this call nears the maximum call duration.
     DurationWarning(CallId, LegId),
@@ -57,9 +57,9 @@ pub enum Deadline {
     Outage(String),
     /// An entry of a fax outbox is due.
     Fax,
-    /// Campaign tasks and cases are moved back after a correction of the date.
+    /// Campaign tasks and cases are re-dated after a clock correction.
     RedateSweep,
-    /// An agent loan expires.
+    /// A temporary assignment expires.
     Loans,
     /// A conversation needs a review.
     Conversation(InteractionId),
@@ -69,7 +69,7 @@ pub enum Deadline {
     /// The parts of a concatenated SMS may expire.
     SmsParts(u64),
     ImportUndo(TenantId, crate::ids::ImportRunId),
-    /// A voicemail that no node has screened is delivered.
+    /// Delivers a voicemail whose silence check has timed out.
     Voicemail(crate::ids::RecordingId),
     /// The recycling, expiry or deletion of a lead list continues.
     LeadLists,

@@ -1,12 +1,10 @@
-//! Typed identifiers, so that no table mixes two kinds of things.
+//! Typed identifiers, so that ids of different kinds cannot be mixed up.
 //!
-//! Ids that the exchange gives out itself (calls, legs, recordings, nodes, sound files) print with a
-//! prefix, such as `call_` or `node_`. Names from the site file, extensions and MAC addresses have
-//! none.
+//! System-generated ids (calls, legs, recordings, nodes, audio files) print with a prefix, such as `call_` or `node_`.
+//! Names from the site file, extensions and MAC addresses have none.
 //!
-//! Ids of calls, legs and records are minted by `apply` from (log index, n): they
-//! are unique for the life of the cluster and rise with time. They are written in
-//! Crockford base 32 at a fixed width, so text order is age order.
+//! `apply` mints the ids of calls, legs and records from (log index, n), so they are monotonic and unique for the
+//! lifetime of the cluster. They print as fixed-width Crockford base 32, so lexical order is creation order.
 
 mod name;
 
@@ -31,8 +29,8 @@ pub struct ParseIdError {
 const ALPHABET: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 /// Digits needed for 64 bits.
 const WIDTH: usize = 13;
-/// Bits of a minted id that number the things one log entry made. The end of a node needs the most:
-/// one entry writes a record for each of its calls.
+/// The low bits of a minted id, which number the ids minted by one log entry. A node failure needs the most: one entry
+/// writes a CDR for each of the node's calls.
 const MINT_BITS: u32 = 16;
 
 fn write_base32(value: u64, out: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -54,9 +52,9 @@ fn read_base32(text: &str) -> Option<u64> {
     })
 }
 
-/// The value of a minted id: the `n`th thing made by the entry at `index`.
+/// The `n`th id minted by the log entry at `index`.
 ///
-/// One entry makes at most 65,536 things.
+/// One entry mints at most 65,536 ids.
 pub fn mint(index: u64, n: u16) -> u64 {
     (index << MINT_BITS) | u64::from(n)
 }
@@ -69,12 +67,12 @@ macro_rules! minted_id {
         pub struct $name(pub u64);
 
         impl $name {
-            /// Log index of the entry that made it.
+            /// The index of the log entry that minted it.
             pub fn index(self) -> u64 {
                 self.0 >> MINT_BITS
             }
 
-            /// Position among the things that entry made.
+            /// Its position among the ids minted by that entry.
             pub fn n(self) -> u32 {
                 u32::try_from(self.0 & ((1 << MINT_BITS) - 1)).unwrap_or(0)
             }
@@ -248,7 +246,7 @@ name!(CustomerId, "A customer, by the id in the company's own system, or else by
 name!(KindName, "A kind of record, by the name in the site file, such as `purchase`.");
 name!(RecordId, "A record of a kind, by the id in the company's own system, or else by one that `apply` mints.");
 
-/// A name for something that has none in the company's own system, such as `cust_0000000001A45`.
+/// Formats a generated id, such as `cust_0000000001A45`.
 fn minted_name(prefix: &str, value: u64) -> String {
     struct Digits(u64);
 
@@ -262,7 +260,7 @@ fn minted_name(prefix: &str, value: u64) -> String {
 }
 
 impl CustomerId {
-    /// An id for a customer who has none in the company's own system, from a minted value.
+    /// An id for a customer without an external id.
     pub fn minted(value: u64) -> Self {
         Self::from(minted_name("cust", value))
     }
@@ -275,7 +273,7 @@ impl From<&CustomerId> for wire::CustomerId {
 }
 
 impl RecordId {
-    /// The same for a record, such as `purchase_0000000001A45`.
+    /// An id for a record without an external id, such as `purchase_0000000001A45`.
     pub fn minted(kind: &KindName, value: u64) -> Self {
         Self::from(minted_name(kind.as_str(), value))
     }
@@ -331,12 +329,12 @@ impl FromStr for BlobId {
     }
 }
 
-/// Something that was spoken: BLAKE3 of the program, the voice and the text.
+/// The cache key of synthesised speech: BLAKE3 of the TTS command, the voice and the text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct SpeechId(pub [u8; 32]);
 
-/// The hardware address of a phone. It is written as twelve hexadecimal digits in small letters.
+/// A phone's MAC address. It prints as twelve lower-case hexadecimal digits.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Mac(pub [u8; 6]);
@@ -356,8 +354,8 @@ impl fmt::Debug for Mac {
 impl FromStr for Mac {
     type Err = ParseIdError;
 
-    /// Reads the digits with or without `:`, `-` or `.` between them, as labels and web pages of
-    /// phones show them. An address of several devices is refused.
+    /// Accepts `:`, `-` and `.` as separators, as on phones' labels and web pages. Rejects multicast, broadcast and
+    /// all-zero addresses.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let refused = || ParseIdError { text: text.to_owned(), wanted: "a MAC address such as 00:15:65:12:34:56" };
         let mut digits = text.chars().filter(|one| !matches!(one, ':' | '-' | '.'));

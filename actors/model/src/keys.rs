@@ -8,48 +8,48 @@ pub fn secret_key(tenant: &TenantId, extension: &Extension) -> Vec<u8> {
     tenant_key(tenant, extension.as_str())
 }
 
-/// The name under which the password of a trunk's account is kept among the secrets of extensions.
-/// It has a blank, which no extension can have.
+/// The secret name for a trunk account's password, stored alongside extension secrets. It contains a space, so it
+/// cannot collide with an extension.
 pub fn account_secret(trunk: &TrunkName) -> Extension {
     Extension::from(format!("trunk {trunk}"))
 }
 
-/// The beginning of the names that [`versioned_secret`] makes.
+/// Prefix of all [`versioned_secret`] names.
 pub const EARLIER_SECRETS: &str = "earlier ";
 
-/// The same for a secret of this name that was in force up to this version of the site, and was then replaced or
-/// dropped. It waits there for a return to that version.
+/// The name for a secret that was valid up to this site version and then replaced or removed. It is retained for a
+/// rollback to that version.
 pub fn versioned_secret(name: &Extension, version: u64) -> Extension {
     Extension::from(format!("{}{version:020}", versioned_secret_prefix(name)))
 }
 
-/// The beginning of all these names for secrets of one name.
+/// Common prefix of all versions of one secret.
 pub fn versioned_secret_prefix(name: &Extension) -> Extension {
     Extension::from(format!("{EARLIER_SECRETS}{name}\n"))
 }
 
-/// The name and version from which [`versioned_secret`] has made this name; `None` for another one.
+/// The inverse of [`versioned_secret`]; `None` for any other name.
 pub fn parse_versioned_secret(name: &str) -> Option<(Extension, u64)> {
     let (name, version) = name.strip_prefix(EARLIER_SECRETS)?.rsplit_once('\n')?;
     Some((Extension::from(name), version.parse().ok()?))
 }
 
-/// The same for the password of a phone that gets its settings from the exchange.
+/// The secret name for a provisioned phone's password.
 pub fn phone_secret(phone: Mac) -> Extension {
     Extension::from(format!("phone {phone}"))
 }
 
-/// The same for the secret of a place where flows look something up.
+/// The secret name for a lookup endpoint's credential.
 pub fn lookup_secret(look_up: &LookUpName) -> Extension {
     Extension::from(format!("look-up {look_up}"))
 }
 
-/// The same for the secret with which events for a webhook are signed.
+/// The secret name for a webhook's signing key.
 pub fn webhook_secret(webhook: &WebhookName) -> Extension {
     Extension::from(format!("webhook {webhook}"))
 }
 
-/// The same for the key with which marks of erased people are made.
+/// The secret name for the key that derives erasure tombstones.
 pub fn tombstone_secret() -> Extension {
     Extension::from("marks of erased people")
 }
@@ -83,7 +83,7 @@ pub(crate) fn tagged_key(tenant: &TenantId, tag: u8, name: &str) -> Vec<u8> {
     [tenant.as_str().as_bytes(), &[0, tag], name.as_bytes()].concat()
 }
 
-/// The same with a terminated name: the prefix of that name's index entries.
+/// Like [`tagged_key`], with a terminated name: the prefix of that name's index entries.
 pub(crate) fn index_prefix(tenant: &TenantId, tag: u8, name: &str) -> Vec<u8> {
     [tenant.as_str().as_bytes(), &[0, tag], name.as_bytes(), &[0]].concat()
 }

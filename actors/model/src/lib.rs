@@ -1,7 +1,7 @@
 //! The data of the replicated state machine: rows, [commands](command), [ids] and the validated [site].
 //!
-//! Each domain has a folder, under the same name as in `strowger-state` and `strowger-engine`. Functions here see rows,
-//! but never the state as a whole. Nothing touches a socket, a clock, a file or a random source.
+//! Each domain has a module of the same name as in `strowger-state` and `strowger-engine`. Functions here operate on
+//! rows, never on the whole state. They use no I/O, clock or randomness.
 
 pub mod acd;
 pub mod attribution;

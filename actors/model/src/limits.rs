@@ -1,4 +1,4 @@
-//! Every limit of this crate, with its reason and what happens when it is reached.
+//! All limits of this crate, each with its rationale and its overflow behaviour.
 
 mod breakers;
 mod campaigns;
@@ -24,7 +24,7 @@ pub use self::pbx::*;
 pub use self::quality::*;
 pub use self::targets::*;
 
-/// Free-text pause reasons that are counted separately for one agent. Further ones count as `other`.
+/// Distinct free-text pause reasons counted per agent. Further ones count as `other`.
 pub const PAUSE_REASONS_COUNTED: usize = 32;
 
 /// Text of one transcript: about four hours of speech, well below a log entry. A longer one fails.
@@ -36,756 +36,700 @@ pub const TRAINING_CALL_MS: u64 = 3_600_000;
 /// How long settings, tokens and callbacks of removed site objects are retained for a rollback.
 pub const REMOVED_KEPT_MS: u64 = 30 * DAY_MS;
 
-/// A new holder has said by now, in milliseconds, if it cannot have a service address.
+/// Time by which a new holder has reported any failure to bind a service address, ms.
 pub const ADDRESS_SETTLED_MS: u64 = 10_000;
 
-/// Due deadlines expired by one `Tick`; the rest follow with the next one, so that a
-/// burst cannot hold up call control.
+/// Deadlines expired per `Tick`. The rest wait for the next one, so that a burst cannot stall call control.
 pub const EXPIRED_PER_TICK: usize = 256;
 
-/// How often the pairs of waiting callers and free agents are looked for after one command: an offer
-/// may free another agent. Usually that is two or three times. What is left then is looked for again by a
-/// tick, so that a mistake in a rule cannot stop all nodes at the same entry.
+/// Assignment rounds after one command; an offer may free another agent, so two or three are typical. Remaining work is
+/// deferred to a tick, so that a faulty rule cannot hang all nodes on the same log entry.
 pub const ASSIGN_ROUNDS: usize = 256;
 
-/// When that tick comes, ms.
+/// Delay before a tick resumes deferred assignment, ms.
 pub const ASSIGN_AGAIN_MS: u64 = 250;
 
-/// How late a tick may come that only removes deadlines of calls that are over, ms. Each call
-/// leaves some; without this delay, each of them would cost an entry of its own.
+/// Slack for a tick that only removes deadlines of ended calls, ms. Every call leaves some behind; without batching,
+/// each would cost its own log entry.
 pub const TICK_LATE_MS: u64 = 250;
 
-/// Replies kept per proposer. A retry older than this is refused as stale; a proposer
-/// has far fewer requests under way.
+/// Replies cached per proposer. An older retry is rejected as stale; a proposer has far fewer requests in flight.
 pub const REPLIES_PER_PROPOSER: usize = 1_024;
 
-/// Sources of failed logins reported in one entry, with one event each. The others are only
-/// counted, so that guessing passwords does not fill the list of events.
+/// Failed-login sources reported per log entry, one event each. The rest are only counted, so that a brute-force attack
+/// cannot flood the event log.
 pub const FAILED_LOGINS_TOLD: usize = 16;
 
-/// How long a destination of a trunk may send nothing before a call to it is given up, ms. By then
-/// the INVITE has gone out four times, and every other destination has been tried.
+/// Response timeout of a trunk destination, ms. By then the INVITE has been sent four times, and every other
+/// destination has been tried.
 pub const TRUNK_SILENT_MS: u64 = 5_000;
 /// The shortest response timeout of an INVITE that is retransmitted after a failover. A carrier that has answered may
 /// absorb it, and repeats its 200 only every T2 (4 s).
 pub const CONTINUED_INVITE_MS: u64 = 5_000;
 
-/// The same for a destination that is known to be down, ms. It is only tried because no other is
-/// left.
+/// Response timeout of a destination known to be down, which is only tried as a last resort, ms.
 pub const TRUNK_DOWN_MS: u64 = 2_000;
 
-/// Contacts per extension; with a further one, an older one leaves the list. A REGISTER that names
-/// more by itself is refused with 403.
+/// Contacts per extension; a new one evicts an older one. A single REGISTER with more contacts is rejected with 403.
 pub const BINDINGS_PER_EXTENSION: usize = 10;
 
-/// Legs rung at once for one extension or agent; further contacts are left out.
+/// Parallel forks for one extension or agent; further contacts are skipped.
 pub const FORKS_PER_CALL: usize = BINDINGS_PER_EXTENSION;
 
-/// Adverts one caller hears in one queue; further key presses have no effect.
+/// Adverts per caller and queue entry; further DTMF requests are ignored.
 pub const ADVERTS_PER_VISIT: u32 = 100;
 
-/// Places kept in all queues for callers who left; further ones are not kept, so that a flood of
-/// calls that leave at once does not fill the memory.
+/// Queue positions saved for callers who hung up, across all queues. Further ones are dropped, so that a flood of short
+/// calls cannot exhaust memory.
 pub const PLACES_KEPT: usize = 10_000;
 
-/// Callbacks in all queues; beyond them, the key has no effect.
+/// Pending callbacks across all queues. At the limit, the callback digit is ignored.
 pub const CALLBACKS: usize = 10_000;
 
-/// Callbacks that a chat's visitors can request for one number in 24 hours, so that nobody is harassed.
+/// Callbacks that chat visitors can request for one number in 24 hours, to prevent harassment.
 pub const WEB_CALLBACKS_PER_NUMBER: usize = 2;
 
-/// Callers kept who gave up and were not reached since. Of more, those go first who gave up longest
-/// ago.
+/// Abandoned callers who have not been reached since. The oldest are evicted first.
 pub const UNREACHED: usize = 2_000;
 
-/// How long such a caller is kept, ms: over a long weekend.
+/// Retention of an abandoned caller, ms: enough for a long weekend.
 pub const UNREACHED_KEPT_MS: u64 = 4 * DAY_MS;
 
-/// Queues a call may leave for another destination, unless its caller chooses something in a menu
-/// between them. Then it ends, since it is going in circles.
+/// Consecutive queue exits without caller input in a menu. Beyond this the call is looping and is ended.
 pub const EXITS_PER_CALL: usize = 8;
 
-/// Such exits in the row of a call. When it is full, the oldest one leaves it.
+/// Queue exits stored in a call row; the oldest is evicted.
 pub const EXITS_KEPT: usize = 64;
 
-/// How often an overflow is retried while no trunk can take it, ms.
+/// Retry interval of an overflow while no trunk can take it, ms.
 pub const OVERFLOW_RETRY_MS: u64 = 5_000;
 
-/// Legs in the row of a call. When it is full, the oldest legs that were rung in vain leave it, so
-/// that a caller may wait without limit.
+/// Legs in a call row. The oldest unanswered legs are evicted, so that a caller can wait indefinitely.
 pub const LEGS_PER_CALL: usize = 512;
 
-/// Agents rung at once for one caller by the strategy ring-all. Further ones are left out:
-/// otherwise a large team would fill the row with its first offer.
+/// Agents rung in parallel by the ring-all strategy. The rest are skipped, or a large team would fill the call row with
+/// the first offer.
 pub const RING_ALL_AGENTS: usize = 64;
 
-/// The speed of a queue is worked out from at least this many of its calls, and at most twice as
-/// many: few enough to follow the day, enough that one long call hardly counts.
+/// Minimum sample size for a queue's service rate; the maximum is twice this. Small enough to track changes during the
+/// day, large enough to absorb one long call.
 pub const ESTIMATE_CALLS: u64 = 64;
 
-/// Blocks in which the turns before a caller are summed up.
+/// Blocks into which the wait estimate groups the callers ahead, so that its cost is independent of queue length.
 pub const ESTIMATE_BLOCKS: u128 = 16;
 
-/// Queues of one agent that are searched for callers who compete for this agent: the work grows
-/// with the square.
+/// Queues per agent that are searched for competing callers. The cost is quadratic.
 pub const RIVALS_PER_AGENT: usize = 16;
 
-/// Places a phone may name for one call when it forwards calls; further ones are not tried.
+/// Redirect targets that a phone may return for one call; further ones are not tried.
 pub const FORWARDS_PER_CALL: usize = 5;
 
-/// Extensions that may forward a call one after the other; the forward of the next one is not
-/// followed. More hardly ever make sense.
+/// Length of a call forwarding chain; the next forward is ignored. Longer chains are rarely intended.
 pub const FORWARD_STEPS: usize = 5;
 
-/// Bytes of a number to which an extension forwards its calls; a longer one is refused.
+/// Maximum length of a forwarding destination.
 pub const FORWARD_BYTES: usize = 64;
 
-/// Members of a ring group; more are refused. All their phones may ring at once.
+/// Maximum members of a ring group, all of whose phones may ring in parallel.
 pub const RING_GROUP_MEMBERS: usize = 32;
 
-/// Ring groups that may lead a call from one to the next. Then it ends.
+/// Chained ring groups per call. Beyond this the call is ended.
 pub const RING_GROUPS_PER_CALL: usize = 8;
 
-/// How long the members of a ring group ring unless the site says otherwise, ms.
+/// Default ring timeout of a ring group, ms.
 pub const GROUP_RING_MS: u64 = 20_000;
 
-/// How long phones ring before a call counts as unanswered for a forward, unless the extension says
-/// otherwise, ms.
+/// Default ring time before forward-on-no-answer, ms.
 pub const NO_ANSWER_MS: u64 = 20_000;
 
-/// The same, as long as an extension may say, ms: less than [`EXTENSION_RING_MS`], after which the
-/// call ends.
+/// Maximum configurable no-answer timeout, ms: below [`EXTENSION_RING_MS`], after which the call ends.
 pub const NO_ANSWER_MS_MAX: u64 = 55_000;
 
-/// How long an emergency service rings before the caller gets 480, ms: it may have a queue.
+/// Ring timeout of an emergency call before the caller gets 480, ms. The emergency service may queue calls.
 pub const EMERGENCY_RING_MS: u64 = 600_000;
 
-/// Pause before an emergency call begins anew when every way has failed, ms. It doubles each time …
+/// Initial backoff before an emergency call is retried after all routes have failed, ms. Doubles on each retry.
 pub const EMERGENCY_AGAIN_MS: u64 = 1_000;
 
-/// … up to this, ms. So a carrier that refuses gets some 60 attempts over each way while the
-/// caller waits, and not one each second.
+/// Maximum backoff for emergency retries, ms. A rejecting carrier gets about 60 attempts per route while the caller
+/// waits, instead of one per second.
 pub const EMERGENCY_AGAIN_MAX_MS: u64 = 10_000;
 
-/// Live emergency calls of one extension that may end other calls and get the last ports, over the whole
-/// cluster. Further ones go out too, but where a trunk is full the far end decides, and until somebody answers they
-/// make room for those of others. A person makes one, and perhaps another while the first is being ended. More come
-/// from a stolen password or a program, or from a gateway with many lines.
+/// Live emergency calls per extension, cluster-wide, that may pre-empt other calls and use the last media ports.
+/// Further ones are still dialled, but on a full trunk the far end decides, and until answered they yield to other
+/// extensions' emergency calls. A person makes one, or two while the first is clearing; more suggest a stolen password,
+/// a script or a multi-line gateway.
 pub const EMERGENCY_CALLS: usize = 3;
 
-/// Emergency calls of one extension that are out at once; a further one rings until one of them is over. As many as a
-/// gateway with a whole primary rate line has. A stolen password must not occupy everybody who answers at the service.
+/// Concurrent outbound emergency calls per extension; a further one rings until one of them ends. Sized for a gateway
+/// with a full PRI. A stolen password must not tie up all emergency operators.
 pub const EMERGENCY_CALLS_OUT: usize = 30;
 
-/// How often the emergency calls of one extension may end other calls within [`USAGE_WINDOW_MS`]; all fixed devices
-/// of a company share this, and so do all callers over one trunk. After that they still go out: the far end decides
-/// whether it has room.
+/// Pre-emptions per extension within [`USAGE_WINDOW_MS`]. All static devices of a company share one budget, as do all
+/// callers on one trunk. Beyond it, emergency calls are still dialled, and the far end decides whether it has capacity.
 pub const EMERGENCY_ROOM: u32 = 5;
 
-/// How long the emergency service may call an extension back after a call to it, ms. Until then its phones
-/// ring for every call from outside, since nobody knows the number from which the service calls.
+/// Callback window after an emergency call, ms. During it the extension rings for every inbound call, since the
+/// emergency service's caller ID is unknown.
 pub const EMERGENCY_CALLED_BACK_MS: u64 = 3_600_000;
 
-/// How long an emergency call waits for the channel of a call that was ended for it, ms; then
-/// the far end has to decide.
+/// How long an emergency call waits for a pre-empted call's channel, ms. After that the far end decides.
 pub const EMERGENCY_WAIT_MS: u64 = 1_000;
 
-/// Length of the period over which an extension's use of trunks is counted, ms. Something unusual
-/// about it is shown for as long.
+/// Window over which an extension's trunk usage is counted, ms. Anomalies stay visible for the same time.
 pub const USAGE_WINDOW_MS: u64 = 3_600_000;
 
-/// Calls over trunks an extension begins within [`USAGE_WINDOW_MS`] before that is unusual: more
-/// than a person dials.
+/// Anomaly threshold for an extension's trunk calls within [`USAGE_WINDOW_MS`]: more than a person dials.
 pub const UNUSUAL_CALLS: u32 = 60;
 
-/// Calls refused at the limit of an extension within [`USAGE_WINDOW_MS`] before that is unusual.
+/// Anomaly threshold for calls rejected at an extension's limit within [`USAGE_WINDOW_MS`].
 pub const UNUSUAL_REFUSED: u32 = 5;
 
-/// Countries called for the first time within [`USAGE_WINDOW_MS`] before that is unusual.
+/// Anomaly threshold for countries first called within [`USAGE_WINDOW_MS`].
 pub const UNUSUAL_COUNTRIES: u32 = 5;
 
-/// Live calls an extension may have begun, over the whole cluster; a further one gets 403. A person
-/// has a few, a small switchboard some dozens, and a service address has ports for 2,500.
-/// Extensions with a fixed `contact` have no such limit.
+/// Live calls originated by one extension, cluster-wide; further ones get 403. A person has a few, a small switchboard
+/// a few dozen, and a service address has ports for 2,500. Extensions with a static `contact` are exempt.
 pub const CALLS_PER_EXTENSION: usize = 100;
 
-/// Calls refused at that limit within [`USAGE_WINDOW_MS`] that leave a record; further ones are only counted, so that
-/// a stolen password does not fill the disk.
+/// Rejections at [`CALLS_PER_EXTENSION`] that get a CDR within [`USAGE_WINDOW_MS`]. The rest are only counted, so that
+/// a stolen password cannot fill the disk.
 pub const CROWDED_RECORDED: u32 = 20;
 
-/// Countries remembered for an extension; further ones no longer count as new.
+/// Countries tracked per extension; further ones no longer count as new.
 pub const COUNTRIES_KNOWN: usize = 100;
 
-/// How long the phones of a dialled extension ring before the caller gets 480, ms.
+/// Ring timeout of a dialled extension before the caller gets 480, ms.
 pub const EXTENSION_RING_MS: u64 = 60_000;
 
-/// How long phones ring for a party that was passed on, before it comes back.
+/// Ring timeout of a transfer target before recall, ms.
 pub const TRANSFER_RING_MS: u64 = 30_000;
 
-/// How long somebody may dial the number of a party that is to be asked first, ms: enough for the 17
-/// digits of one abroad, and the pause behind them. Then the talk with the party on hold goes on.
+/// Time to dial a consultation target, ms: enough for a 17-digit international number plus the inter-digit timeout.
+/// Afterwards the held call resumes.
 pub const ASKED_DIALLED_MS: u64 = 30_000;
 
-/// Parties that talk with each other in one call; nobody else is added, and a conference room is full.
-/// Each hears all the others, so the work grows with the square.
+/// Maximum participants in a call or conference room. Each gets its own mix, so the cost is quadratic.
 pub const CONFERENCE_PARTIES: usize = 20;
 
-/// Places in one conference room that the phones of one extension can have, so that a stolen password does not fill
-/// it. A further phone is told that the room is full.
+/// Participants per extension in one conference room, so that a stolen password cannot fill it. Further phones hear
+/// that the room is full.
 pub const ROOM_PLACES_PER_EXTENSION: usize = 3;
 
-/// Supervisors who listen to one call; a further one is refused. One coaches an agent, and another may
-/// want to hear how.
+/// Maximum supervisors monitoring one call. One may coach the agent while another observes.
 pub const LISTENERS_PER_CALL: usize = 4;
 
-/// When so many people are noted whom a supervisor has heard in a call, further ones are not: the audit trail
-/// cuts long texts.
+/// Parties recorded per monitoring session. Further ones are omitted, since the audit trail truncates long texts.
 pub const HEARD_NAMED: usize = 16;
 
-/// How long the phone of a supervisor rings who is to listen, ms. Most answer by themselves.
+/// Ring timeout of a monitoring supervisor's phone, ms. Most phones auto-answer.
 pub const LISTENER_RING_MS: u64 = 20_000;
 
-/// Wrong PINs that somebody may type at the door of a conference room. Then the call ends.
+/// Wrong conference PINs before the call is ended.
 pub const PINS_TRIED: u32 = 3;
 
-/// How long somebody may take to type the PIN of a conference room, ms; with each wrong one this
-/// begins anew.
+/// Timeout for entering a conference PIN, ms. Restarts after each wrong attempt.
 pub const PIN_TYPED_MS: u64 = 30_000;
 
-/// Legs in the row of a conference room: with more, those of parties that have left are forgotten, so
-/// that the row does not grow while people come and go all day.
+/// Legs in a conference room's row. Beyond this, ended legs are pruned, so that a long-running room's row stays
+/// bounded.
 pub const LEGS_PER_ROOM: usize = 4 * CONFERENCE_PARTIES;
 
-/// A phone that has passed its party on hangs up within this time, or is hung up on. After a
-/// transfer that failed, a phone that hangs up within it has not noticed.
+/// Grace period for a transferor to hang up before we do, ms. A hang-up within this time of a failed transfer means
+/// that the transferor missed the failure.
 pub const TRANSFER_LEFT_MS: u64 = 3_000;
 
-/// A phone that has talked with its party for this long shows it. If another node takes the call
-/// over before, that node names the party again, ms.
+/// Talk time after which a phone is assumed to display the connected party, ms. After an earlier failover, the new
+/// owner resends the identity.
 pub const PARTY_KNOWN_MS: u64 = 2_000;
 
-/// Transfers in one call; the row keeps each.
+/// Transfers per call, all of which are stored in its row.
 pub const TRANSFERS_PER_CALL: usize = 16;
 
-/// Parties that one party may have parked at the same time; the next one is refused as if its place
-/// were taken. A person can look after a few, and the others of the house need places too.
+/// Calls that one party may have parked concurrently; a further one is rejected as if the slot were occupied. A person
+/// can handle a few, and other users need slots too.
 pub const PARKED_PER_PARTY: usize = 4;
 
-/// How long a call must have rung at an extension before somebody else can pick it up, ms. Until
-/// then the answer is that nothing rings there. People need longer to reach for a phone, while a
-/// program that watches a lamp with a stolen password would take every call.
+/// Minimum ring time before a call can be picked up, ms; earlier attempts find no ringing call. People are slower than
+/// this, whereas a script watching BLF with a stolen password would capture every call.
 pub const PICKUP_AFTER_MS: u64 = 1_000;
 
-/// Segments in the row of a call. When it is full, the oldest rings and holds leave it: waits and
-/// talks say more. As many as a whole team rung at once needs, and as many again.
+/// Segments in a call row: twice what one ring-all offer needs. The oldest ring and hold segments are evicted first,
+/// since queue and talk segments matter more.
 pub const SEGMENTS_PER_CALL: usize = 2 * RING_ALL_AGENTS;
 
-/// How long an agent may hold a caller of a queue before supervisors are told, unless the site says
-/// otherwise, ms. A question to a colleague takes less.
+/// Default hold time of a queue caller before supervisors are alerted, ms. A typical consultation is shorter.
 pub const HOLD_MAX_MS: u64 = 120_000;
 
-/// An agent who holds a caller and is in another call may ask somebody there. After this time, ms,
-/// the exchange looks again whether the caller goes back to the queue.
+/// Interval for rechecking whether to requeue a held caller whose agent is in another call, possibly a consultation,
+/// ms.
 pub const HOLD_AGAIN_MS: u64 = 10_000;
 
-/// How long an agent who missed a caller is not offered that caller again, ms, even when nobody
-/// else is at work. Short enough that the caller does not wait long while the only agent is free.
+/// Cooldown before a missed call is offered to the same agent again, even if no other agent is signed in, ms. Short, so
+/// that the caller does not wait long while the only agent is free.
 pub const MISSED_SKIP_MS: u64 = 5_000;
 
 /// How long an agent whose phone failed gets no offers, ms.
 pub const UNREACHABLE_MS: u64 = 10_000;
 
-/// How long the owner may take to clear the legs of an ended call before the call is
-/// closed without them, ms: longer than the longest SIP transaction (32 s).
+/// Time for the owner to clear an ended call's legs before the call is closed regardless, ms: longer than the longest
+/// SIP transaction (32 s).
 pub const CLEARING_MS: u64 = 40_000;
 
-/// How long events can be read again, ms.
+/// How long events are retained for replay, ms.
 pub const EVENTS_KEPT_MS: u64 = 24 * 3_600_000;
 
-/// Old events removed at once, every [`EVENTS_PRUNE_EVERY_MS`].
+/// Expired events pruned per batch, every [`EVENTS_PRUNE_INTERVAL_MS`].
 pub const EVENTS_PRUNED_PER_TICK: usize = 8_192;
 
-/// Longest lifetime of a binding, s; a longer one is shortened.
+/// Maximum registration expiry, s; longer requests are clamped.
 pub const REGISTRATION_S_MAX: u32 = 7_200;
 
 pub const DAY_MS: u64 = 24 * 3_600_000;
 
-/// A caller whom an agent has answered, and who comes to the same queue again within this time, was not
-/// helped by that answer (first-call resolution), ms.
+/// First-call resolution window, ms: an answered call counts as unresolved if the caller re-enters the same queue
+/// within it.
 pub const RESOLVED_MS: u64 = 7 * DAY_MS;
 
-/// Facts noted on one call; further ones are only counted. A caller may wait all day while agents miss
-/// the call.
+/// Statistics events stored on one call; further ones are only counted. A caller may wait all day while agents miss the
+/// call.
 pub const COUNTED_PER_CALL: usize = 512;
 
-/// Days for which call records are kept unless the site says otherwise.
+/// Default CDR retention, days.
 pub const RECORDS_DAYS: u32 = 180;
 
-/// Days for which recordings are kept unless the site says otherwise.
+/// Default recording retention, days.
 pub const RECORDINGS_DAYS: u32 = 90;
 
-/// How long a caller may refuse the recording after the talk has begun, ms: the announcement, and some
-/// time to think.
+/// Window after the call connects in which the caller may opt out of recording, ms: the announcement plus time to
+/// decide.
 pub const RECORDING_REFUSED_MS: u64 = 30_000;
 
-/// Nodes that have the sound of each recording, if the cluster has so many.
+/// Replicas of each recording's audio, if the cluster has enough nodes.
 pub const RECORDING_COPIES: usize = 2;
 
-/// Bytes of the sentence that a supervisor leaves on a recording; a longer one is refused.
+/// Maximum length of a supervisor's comment on a recording.
 pub const REVIEW_TEXT_BYTES: usize = 1_024;
 
-/// Marks that the screen of an agent shows. With a further one, the oldest leaves it; it stays on its recording.
+/// Reviews shown on an agent's desktop. The oldest is evicted, but stays on its recording.
 pub const REVIEWS_PER_AGENT: usize = 5;
 
-/// How far a key skips in a recording that is played at a phone, ms.
+/// Seek step for DTMF control of recording playback, ms.
 pub const RECORDING_SKIP_MS: u64 = 10_000;
 
-/// Old call records removed at once: some milliseconds of work.
+/// Expired CDRs pruned per batch: a few milliseconds of work.
 pub const RECORDS_PRUNED_PER_TICK: usize = 128;
 
-/// Pause before the next old records are removed after a full batch, ms. So more of them go in a
-/// second than a busy contact centre makes.
+/// Delay after a full batch of pruned CDRs, ms: short enough to outpace a busy contact centre.
 pub const RECORDS_PRUNE_AGAIN_MS: u64 = 250;
 
-/// Shortest lifetime of a binding, s; below it REGISTER gets 423.
+/// Minimum registration expiry, s; below it REGISTER gets 423.
 pub const REGISTRATION_S_MIN: u32 = 10;
 
-/// Pause before the next old events are removed after a full batch, ms: short enough that removal
-/// keeps up with a busy contact centre.
+/// Delay after a full batch of pruned events, ms: short enough to keep up with a busy contact centre.
 pub const EVENTS_PRUNE_AGAIN_MS: u64 = 1_000;
 
-/// Quarters of an hour over which an agent's unbroken time in one state is spread when it is
-/// counted; older time counts in the oldest of them. Four days: longer than any shift, and a limit
-/// on what one change of state writes.
+/// 15-minute intervals over which an agent's time in one state is spread; older time goes into the oldest interval.
+/// Four days exceeds any shift, and bounds the writes per state change.
 pub const QUARTERS_PER_SPAN: usize = 4 * 96;
 
-/// How many calls over trunks an extension may have at once, unless the site says otherwise: enough
-/// for a person, and few enough that a stolen password costs little before it is noticed.
+/// Default limit on an extension's concurrent trunk calls: enough for a person, and low enough to contain toll fraud
+/// until it is noticed.
 pub const CALLS_OUT: u32 = 4;
 
-/// How long a queue position is kept unless the site says otherwise, ms. Callers who hung up by
-/// mistake or lost the connection call again at once.
+/// Default time for which a queue position is saved, ms. Callers who hang up by mistake or get disconnected redial
+/// immediately.
 pub const REDIAL_MS: u64 = 60_000;
 
-/// Target of the service level of a queue that is no longer in the site, ms.
+/// Service level threshold of a queue that is no longer in the site, ms.
 pub const SL_TARGET_MS: u64 = 20_000;
 
-/// Service level that a queue is to reach unless the site says otherwise, in percent.
+/// Default service level target of a queue, in percent.
 pub const SL_PERCENT: u64 = 80;
 
-/// Short abandons of a queue that is no longer in the site, ms.
+/// Short-abandon threshold of a queue that is no longer in the site, ms.
 pub const SHORT_ABANDON_MS: u64 = 5_000;
 
-/// How often old events are looked for, ms.
+/// Interval between event pruning runs, ms.
 pub const EVENTS_PRUNE_EVERY_MS: u64 = 60_000;
 
-/// Destinations beyond the exchange that one call may try; a longer list is not tried to its end.
-/// After that many attempts, the caller should hear that the call fails.
+/// External destinations that one call may try. After this many attempts the call fails, even if more are listed.
 pub const TRUNK_ATTEMPTS: usize = 16;
 
-/// Calls in a row that a destination must leave without any answer to count as down.
+/// Consecutive calls without any response after which a destination is marked down.
 pub const DESTINATION_FAILURES: u32 = 2;
 
-/// How long calls try a destination last that is down and that nobody checks, ms. Then the next
-/// call shows whether it is back.
+/// How long a down destination without health checks is tried last, ms. The next call then serves as a probe.
 pub const DESTINATION_REST_MS: u64 = 60_000;
 
-/// How long the channel of an orphaned leg stays taken without a final answer of its far end, ms.
-/// With the time it takes to notice the death this is below 5 s.
+/// How long an orphaned leg holds its channel without a final response from the far end, ms. Including failure
+/// detection, this stays below 5 s.
 pub const ORPHANED_LEG_MS: u64 = 4_500;
 
-/// How long attempts to register at a carrier fail before that is an alarm, ms. A registrar that
-/// restarts is back sooner.
+/// How long carrier registration may fail before an alarm is raised, ms. A registrar restart takes less.
 pub const REGISTRATION_ALARM_MS: u64 = 60_000;
 
-/// Bytes of an answer or realm of a carrier that are kept; the rest is cut.
+/// Stored length of a carrier's response or realm; the rest is truncated.
 pub const CARRIER_TEXT_BYTES: usize = 256;
 
-/// Proxies that a carrier may name for our calls; further ones are left out.
+/// Entries in a carrier's route set for outbound calls; further ones are dropped.
 pub const CARRIER_ROUTES: usize = 8;
 
-/// Bytes of the address of such a proxy; if one is longer, none is kept.
+/// Maximum length of a route set entry. If one is longer, the whole set is dropped.
 pub const CARRIER_ROUTE_BYTES: usize = 512;
 
-/// Conditions a node may report about itself; of more, only the worst are reported.
+/// Alarms that a node may report about itself; only the most severe are kept.
 pub const CONDITIONS_MAX: usize = 32;
 
-/// Bytes of each text of a condition; longer ones are cut.
+/// Length of each alarm text; longer ones are truncated.
 pub const CONDITION_TEXT_BYTES: usize = 256;
 
-/// Letters of a skill rule; a longer one is refused with its line.
+/// Maximum length of a skill rule.
 pub const SKILL_RULE_BYTES: usize = 512;
 
-/// Brackets within brackets of a skill rule.
+/// Maximum nesting depth of a skill rule.
 pub const SKILL_RULE_DEPTH: usize = 16;
 
-/// Bytes of a formula; a longer one is refused. Enough for a list of some hundred postal codes.
+/// Maximum length of a formula: enough for a list of a few hundred postal codes.
 pub const FORMULA_BYTES: usize = 4_000;
 
-/// Brackets within brackets of a formula, and each `if` behind an `else`; more are refused.
+/// Maximum nesting depth of a formula; each `else if` counts as a level.
 pub const FORMULA_DEPTH: usize = 32;
 
-/// Steps that a formula takes for the records of one customer. They are shared out before it begins: a short
-/// condition looks at some ten thousand records, a long one at fewer. The records behind them do not count.
+/// Evaluation budget of a formula for one customer's records. It is divided up front: a short condition scans tens of
+/// thousands of records, a long one fewer. The remaining records are ignored.
 pub const FORMULA_STEPS: usize = 100_000;
 
-/// Letters of a customer's text that the explanation of a formula shows; the rest is cut.
+/// Characters of customer text shown in a formula's explanation; the rest is truncated.
 pub const FORMULA_SHOWN: usize = 60;
 
-/// Steps that let more agents serve a queue; more are refused with their line.
+/// Maximum skill relaxation steps of a queue.
 pub const RELAX_STEPS: usize = 8;
 
-/// By how much an agent's wrap-up grows with each extension by phone, ms.
+/// Wrap-up time added each time an agent extends it by phone, ms.
 pub const WRAP_EXTENSION_MS: u64 = 60_000;
 
-/// A deadline that no entry has followed for so long, ms, shows that the exchange has stood still.
+/// A deadline overdue by this much without any log entry indicates cluster downtime, ms.
 pub const STANDSTILL_MS: u64 = 10_000;
 
-/// How long wrap-up may still last after an extension, ms.
+/// Maximum remaining wrap-up time after extending it, ms.
 pub const WRAP_MAX_MS: u64 = 3_600_000;
 
-/// Highest and lowest score that can be given to a caller.
+/// Maximum magnitude of a caller's priority score.
 pub const PRIORITY_MAX: i64 = 1_000_000;
 
-/// Bytes of an encoded explanation, so that there is room for one with each assignment. On disk it
-/// is compressed with its neighbours, which have the same names.
+/// Size of an encoded routing explanation, small enough to store one per assignment. It compresses well on disk, since
+/// neighbouring explanations share names.
 pub const EXPLANATION_BYTES: usize = 4_096;
 
-/// Agents looked at for the exclusions an explanation names; the others are counted.
+/// Agents examined for an explanation's exclusion list; the rest are only counted.
 pub const EXPLAINED_AGENTS: usize = 64;
 
-/// How long an announcement may keep a caller before the call ends, ms: longer than any
-/// announcement.
+/// Timeout of the announcement stage, after which the call ends, ms: longer than any announcement.
 pub const TELLING_MS: u64 = 60_000;
 
-/// How long a menu or question waits for a key unless the site says otherwise, ms.
+/// Default DTMF timeout of a menu or input step, ms.
 pub const ANSWER_WAIT_MS: u64 = 5_000;
 
-/// How often a menu or question is played to a caller who does not answer it, unless the site says
-/// otherwise.
+/// Default number of times a menu or input prompt is played without valid input.
 pub const ANSWER_TRIES: u32 = 3;
 
-/// How long the first of some secret digits is awaited in a talk unless the site says otherwise, ms: people look for
-/// their card.
+/// Default first-digit timeout of secure DTMF entry, ms. Callers need time to find their card.
 pub const SECRET_WAIT_MS: u64 = 15_000;
 
-/// How long it is awaited whether secret digits are right that somebody has typed in a talk, ms, unless the site says
-/// otherwise: a bank needs longer than a table.
+/// Default timeout for verifying secure DTMF digits, ms. A bank is slower than a table lookup.
 pub const SECRET_CHECK_MS: u64 = 3_000;
 
-/// How long a party that has asked for secret digits hears by a tone whether they were right, ms, before the two talk
-/// on.
+/// How long the requester hears the secure DTMF result tone before the conversation resumes, ms.
 pub const SECRET_TOLD_MS: u64 = 2_000;
 
-/// Secret digits of which the record of a call says whether they were right; with further ones, the oldest leave it.
+/// Secure DTMF outcomes stored in a CDR; the oldest is evicted.
 pub const SECRETS_PER_CALL: usize = 20;
 
-/// Digits of the answer to a question of a flow; a site that asks for more is refused. Account numbers
-/// have up to 30.
+/// Maximum digits that a flow's input step may collect. Account numbers have up to 30.
 pub const ANSWER_DIGITS: usize = 32;
 
-/// Keys that a caller may press in a menu or flow before their question comes; further ones are ignored.
+/// DTMF type-ahead buffer of a menu or flow; further digits are ignored.
 pub const EARLY_KEYS: usize = 32;
 
-/// Steps of menus and flows that one command carries out for one caller; then the call ends. No site
-/// that was checked comes near.
+/// IVR steps executed per caller in one command before the call is ended. No validated site comes close.
 pub const SCRIPT_STEPS: usize = 1_000;
 
-/// How often one entry may send a call to a menu or flow; then the call ends, since it is going in
-/// circles.
+/// Times one log entry may route a call to a menu or flow. Beyond this the call is looping and is ended.
 pub const SCRIPTS_AT_ONCE: u32 = 8;
 
-/// Prompts of menus and flows that one caller hears; then the call ends, since a machine may be
-/// pressing the keys.
+/// IVR prompts per call. Beyond this the DTMF is probably automated, and the call is ended.
 pub const PROMPTS_PER_CALL: u32 = 200;
 
-/// How long a caller waits for what a flow looks up unless the site says otherwise, ms.
+/// Default timeout of a flow lookup, ms.
 pub const LOOK_UP_MS: u64 = 800;
 
-/// Values that one look-up gives a flow; a site that names more is refused.
+/// Maximum fields that one lookup returns to a flow.
 pub const LOOK_UP_FIELDS: usize = 16;
 
-/// Bytes of each of these values; the rest is cut. They stand in the row of the call.
+/// Length of each lookup value, which is stored in the call row; the rest is truncated.
 pub const LOOK_UP_VALUE_BYTES: usize = 256;
 
-/// A command cannot bring a call to more variables. They are rewritten with every change of its row.
+/// Maximum variables that commands can set on a call. They are rewritten with every change to its row.
 pub const CALL_VARIABLES: usize = 64;
 
-/// Bytes of the key that is looked up; a longer one counts as unknown.
+/// Maximum length of a lookup key; a longer one is treated as not found.
 pub const LOOK_UP_KEY_BYTES: usize = 256;
 
-/// Menus and flows to which a caller can go back one after the other; further ones are forgotten.
+/// Depth of the IVR back stack; further entries are dropped.
 pub const SCRIPTS_BACK: usize = 16;
 
-/// Menus and flows in the record of a call. When it is full, the oldest one leaves it.
+/// IVR sessions stored in a CDR; the oldest is evicted.
 pub const MENUS_PER_CALL: usize = 32;
 
-/// Answers that the record of a call has for each of them; further ones are left out.
+/// Inputs stored in a CDR per IVR session; further ones are omitted.
 pub const ANSWERS_PER_MENU: usize = 32;
 
-/// How long hours may be opened or closed by hand, ms: a year.
+/// Maximum duration of a manual override of opening hours, ms: a year.
 pub const OVERRIDE_MAX_MS: u64 = 366 * 24 * 3_600_000;
 
-/// How often hours beyond their known times are looked at, ms: they repeat the week before, and
-/// their next change is not known.
+/// Poll interval for opening hours beyond their precomputed range, ms. They repeat the previous week, and their next
+/// transition is unknown.
 pub const HOURS_LOOK_MS: u64 = 60_000;
 
-/// Access tokens at once; a further one is refused until one is revoked or has ended. Some hundred
-/// agents with a token each, and room for programs.
+/// Maximum active access tokens: a few hundred agents with one each, plus API clients.
 pub const TOKENS: usize = 1_000;
 
-/// Bytes of a token's name; a longer one is refused.
+/// Maximum length of a token name.
 pub const TOKEN_NAME_BYTES: usize = 64;
 
-/// Queues one token can be limited to; more are refused.
+/// Maximum queues in a token's scope.
 pub const TOKEN_QUEUES: usize = 100;
 
-/// How long an access token may be valid, ms: ten years. Without an end it is valid until it is
-/// revoked.
+/// Maximum lifetime of an expiring access token, ms: ten years. A token without an expiry is valid until revoked.
 pub const TOKEN_MS_MAX: u64 = 3_660 * DAY_MS;
 
-/// Phones that get their settings from the exchange; further ones are refused. As many as the
-/// largest house has desks.
+/// Maximum provisioned phones, sized for the largest deployment.
 pub const PHONES: usize = 20_000;
 
-/// Phones one command may add; more are refused. Bounds how long call control waits behind it.
+/// Maximum phones added per command. Bounds the delay to call control.
 pub const PHONES_PER_COMMAND: usize = 1_000;
 
-/// Extensions of one phone; more are refused. Few phones have more lines.
+/// Maximum extensions per phone. Few phones have more lines.
 pub const PHONE_LINES: usize = 12;
 
-/// Lamp keys named for one phone or by a site; more are refused. Large phones with an extension
-/// module have about as many.
+/// Maximum BLF keys configured for a phone or site: about a large phone with an expansion module.
 pub const PHONE_LAMPS: usize = 120;
 
-/// Bytes of a phone's label and of its model's name; longer ones are refused.
+/// Maximum length of a phone's label and model name.
 pub const PHONE_TEXT_BYTES: usize = 64;
 
-/// How long the address that got a phone's password gets it again, ms: the answer may have been
-/// lost, and phones ask again within seconds, some after a restart.
+/// How long the address that fetched a phone's password may fetch it again, ms. The response may have been lost, and
+/// phones retry within seconds, some after a reboot.
 pub const PHONE_REFETCH_MS: u64 = 120_000;
 
-/// Bytes of the sealed password of a phone; a longer one is refused.
+/// Maximum length of a phone's encrypted password.
 pub const PHONE_SECRET_BYTES: usize = 256;
 
-/// Phones that are told what an extension does, each for one lamp; further ones are refused. A
-/// thousand phones with as many lamps as they have keys, at 1 kB each.
+/// Maximum SIP subscriptions, one per BLF key: enough for a thousand phones with all their keys in use, at 1 kB each.
 pub const SUBSCRIPTIONS: usize = 50_000;
 
-/// The same for the phones of one extension. With a further one, an older one to the same extension
-/// leaves; if there is none, it is refused. Four large phones full of lamps.
+/// Subscriptions from one extension's phones: four large phones full of BLF keys. A further one evicts an older one to
+/// the same target, or is rejected if there is none.
 pub const SUBSCRIPTIONS_PER_EXTENSION: usize = 500;
 
-/// Longest lifetime of a subscription, s; a longer one is shortened. A phone that could not be reached
-/// for a while has dark lamps until it renews them, and one whose password was taken away keeps them
-/// that long.
+/// Maximum subscription expiry, s; longer requests are clamped. It bounds how long BLF stays dark after a phone was
+/// unreachable, and how long it keeps working after a password is revoked.
 pub const SUBSCRIPTION_S_MAX: u32 = 600;
 
-/// Shortest lifetime of a subscription, s; below it SUBSCRIBE gets 423.
+/// Minimum subscription expiry, s; below it SUBSCRIBE gets 423.
 pub const SUBSCRIPTION_S_MIN: u32 = 30;
 
-/// Bytes of the dialog of a subscription; a phone whose addresses and routes need more is refused.
-/// Usual ones have 700.
+/// Maximum size of a subscription's dialog state, including addresses and routes. Typical ones take 700 bytes.
 pub const SUBSCRIPTION_DIALOG_BYTES: usize = 4_096;
 
-/// Bytes of each text in the audit trail; longer ones are cut.
+/// Length of each text in the audit trail; longer ones are truncated.
 pub const AUDIT_TEXT_BYTES: usize = 256;
 
-/// Networks of a node's machine that are kept; a node in more of them names the first.
+/// Host networks stored per node; a node with more reports the first ones.
 pub const NETWORKS_PER_NODE: usize = 32;
 
-/// Days for which messages in mailboxes are kept unless the site says otherwise.
+/// Default voicemail retention, days.
 pub const MAILBOX_DAYS: u32 = 30;
 
-/// How long a message in a mailbox may last, ms. Then it is taken as it is.
+/// Maximum duration of a voicemail message, ms. Recording then stops, and the message is saved.
 pub const MESSAGE_MS_MAX: u64 = 300_000;
 
-/// The shortest greeting, and the shortest message below level 3, which has no screening.
+/// The shortest greeting, and the shortest message below level 3, which has no silence check.
 pub const MESSAGE_MS_MIN: u64 = 2_000;
 
-/// The shortest message that is screened for speech. Anything shorter cannot hold a word.
+/// The shortest message that is checked for speech. Anything shorter cannot hold a word.
 pub const SCREENED_MS_MIN: u64 = 300;
 
-/// A caller who leaves a message and says nothing for so long has finished, ms.
+/// Silence that ends a voicemail message, ms.
 pub const MESSAGE_SILENCE_MS: u64 = 10_000;
 
-/// If an agent hangs up after so much of a message, in percent, nobody else has to hear it. At the end people say goodbye,
-/// or nothing.
+/// Percentage of a message that an agent must hear before hanging up for it to count as heard. The end is usually a
+/// goodbye or silence.
 pub const MESSAGE_HEARD_PERCENT: u64 = 75;
 
-/// How long the words of a caller at a step of a flow that records must last, ms, with the tone before them: a
-/// name is short.
+/// Minimum duration of a recorded IVR answer, including the beep, ms. A name is short.
 pub const SPOKEN_MS_MIN: u64 = 1_000;
 
-/// How long everything may last together that callers have said in flows, ms: a thousand hours, which take
-/// 58 GB on each of two disks. Then callers go where `otherwise` leads, so that strangers cannot fill the
-/// disks.
+/// Total duration of all recorded IVR answers, ms: a thousand hours, or 58 GB on each of two disks. Beyond it callers
+/// take the `otherwise` branch, so that guests cannot fill the disks.
 pub const SPOKEN_MS: u64 = 3_600_000_000;
 
-/// How long the owner of a mailbox may speak a greeting, ms.
+/// Maximum duration of a mailbox greeting, ms.
 pub const GREETING_MS_MAX: u64 = 60_000;
 
-/// How long a caller who has spoken waits until two nodes have the sound, ms. Then the exchange says that
-/// the message may be lost.
+/// How long a caller waits for a message to be replicated to two nodes, ms. After that the caller is warned that it may
+/// be lost.
 pub const MESSAGE_SAVED_MS: u64 = 15_000;
 
-/// Messages in one mailbox; further callers are told that it takes none.
+/// Messages per mailbox; further callers hear that it is full.
 pub const MESSAGES_PER_MAILBOX: usize = 100;
 
-/// Messages in all mailboxes: the memory of the nodes holds their rows.
+/// Messages across all mailboxes, whose rows every node holds in memory.
 pub const MESSAGES: usize = 20_000;
 
-/// How long all messages together may last, ms: two hundred hours, which take 12 GB on each of two disks.
-/// Then mailboxes take no further ones, so that strangers cannot fill the disks.
+/// Total duration of all voicemail, ms: two hundred hours, or 12 GB on each of two disks. Beyond it mailboxes reject
+/// new messages, so that guests cannot fill the disks.
 pub const MESSAGES_MS: u64 = 720_000_000;
 
-/// How full a mailbox, or all of them together, may be for callers who have proved nothing, in percent. So
-/// a stranger who calls again and again does not keep out customers and colleagues.
+/// Fill level, per mailbox and overall, up to which guests may leave messages, in percent. Stops repeated guest calls
+/// from locking out customers and colleagues.
 pub const MESSAGES_OF_STRANGERS_PERCENT: u64 = 50;
 
-/// How much of a mailbox, or of all of them together, the messages from one extension may take, in percent. So a
-/// stolen password leaves room for all others.
+/// Percentage of voicemail capacity, per mailbox and overall, that one extension's messages may use. Stops a stolen
+/// password from using it all.
 pub const MESSAGES_OF_EXTENSION_PERCENT: u64 = 25;
 
-/// Wrong PINs within [`USAGE_WINDOW_MS`] at the phones of one extension, or for its mailbox. Then no PIN is
-/// taken there until that time is over; the own phones of the extension need none.
+/// Wrong PINs within [`USAGE_WINDOW_MS`], per calling extension and per mailbox, before a lockout until the window
+/// ends. The owner's phones need no PIN.
 pub const MAILBOX_PINS: u32 = 10;
 
-/// How often the owner of a mailbox hears the same choice without pressing a key of it, or may type a wrong
-/// PIN. Then the call ends.
+/// Voicemail menu repeats without valid input, or wrong PINs, before the call is ended.
 pub const MAILBOX_TRIES: u32 = 3;
 
-/// Prompts of a mailbox that its owner hears in one call; then the call ends, since a machine may be
-/// pressing the keys. Enough to hear each message several times.
+/// Voicemail prompts per retrieval call: enough to play each message several times. Beyond this the DTMF is probably
+/// automated, and the call is ended.
 pub const MAILBOX_PROMPTS: u32 = 2_000;
 
-/// Digits of an extension to which a message is passed on; the last one ends the number.
+/// Maximum digits of the extension that a message is forwarded to; the last one completes the input.
 pub const MAILBOX_DIGITS: usize = 12;
 
-/// Outcomes that the record of a call has; with a further one, the oldest leaves it. People change their
-/// mind once or twice.
+/// Outcomes stored in a CDR; the oldest is evicted. Agents rarely revise one more than twice.
 pub const OUTCOMES_PER_CALL: usize = 20;
 
-/// How long wrap-up goes on after its time while an outcome is missing, ms. Then the record says that none
-/// was given, so that an agent who has left the desk is not lost for the day.
+/// How long wrap-up overruns while a required outcome is missing, ms. The CDR then records that none was given, so that
+/// an absent agent is not stuck in wrap-up all day.
 pub const OUTCOME_WAIT_MS: u64 = 300_000;
 
-/// Bytes of an agent's note on a call; a longer one is refused. Notes stand in the row of the call.
+/// Maximum length of an agent's note, which is stored in the call row.
 pub const NOTE_BYTES: usize = 2_000;
 
-/// Notes that a call has; with a further one, the oldest leaves it. One for each agent who talked: hardly any
-/// call is passed on more than twice.
+/// Notes per call, one per agent; the oldest is evicted. Few calls are transferred more than twice.
 pub const NOTES_PER_CALL: usize = 10;
 
-/// Ways through scripts that a call has; with a further one, the oldest leaves it. One for each agent who talked, and
-/// for a second script.
+/// Agent script paths per call, one per agent and script; the oldest is evicted.
 pub const GUIDES_PER_CALL: usize = 10;
 
-/// Answers in such a way; a longer one is refused. Scripts may lead back to an earlier step.
+/// Maximum answers in an agent script path. Scripts may loop back to an earlier step.
 pub const GUIDE_ANSWERS: usize = 30;
 
-/// Bytes of a message to an agent, and of the sentence of one who calls for help; longer ones are refused.
+/// Maximum length of a message to an agent, or of a help request.
 pub const MEMO_BYTES: usize = 500;
 
-/// Messages of supervisors that an agent's screen shows; with a further one, the oldest leaves it. They
-/// stand in the row of the agent.
+/// Supervisor messages shown on an agent's desktop and stored in the agent row; the oldest is evicted.
 pub const MEMOS_PER_AGENT: usize = 10;
 
-/// Calls that limits have refused or ended, and that are kept for each extension, client company or trunk, so
-/// that somebody can look at them. With a further one, the oldest leaves.
+/// Limit hits (rejected or terminated calls) retained for review per extension, client or trunk; the oldest is evicted.
 pub const LIMIT_HITS: usize = 20;
 
-/// A further minute of a talk is reserved at least so long before it begins, ms: longer than any takeover.
+/// Minimum lead time for reserving a call's next minute, ms: longer than any failover.
 pub const MINUTE_AHEAD_MS: u64 = 10_000;
 
-/// Such minutes are looked at together, at whole multiples of this time, ms. So all talks of the exchange
-/// cost a few entries of the log a minute.
+/// Minute reservations are batched at multiples of this interval, so that all calls together cost only a few log
+/// entries per minute, ms.
 pub const MINUTE_GRID_MS: u64 = 5_000;
 
-/// How long the parties of a talk that gets no further minute hear a tone instead of each other, ms.
+/// Duration of the warning tone that replaces the audio of a call that is denied another minute, ms.
 pub const LAST_MINUTE_TONE_MS: u64 = 1_500;
 
-/// Such a talk ends so long before its last minute does, ms: by the clock of the carrier, that minute began a
-/// little earlier.
+/// Such a call is cut this long before its last minute ends, since the carrier's billing clock started slightly
+/// earlier, ms.
 pub const LAST_MINUTE_CUT_MS: u64 = 2_000;
 
-/// How long callers who have proved nothing may wait in a queue without sending anything, ms. Phones that are
-/// silent while nobody speaks send a report (RTCP) every five seconds or so.
+/// Media timeout of a guest caller in a queue, ms. Phones with silence suppression still send RTCP about every five
+/// seconds.
 pub const UNHEARD_MS: u64 = 20_000;
 
-/// How long something is awaited from such a caller before an agent may be rung all the same, ms. As often it is
-/// looked whether one is free.
+/// How long to wait for media from a guest before an agent may be rung anyway, ms. Also the poll interval for a free
+/// agent.
 pub const SILENT_LOOK_MS: u64 = 2_000;
 
-/// An answer to a caller over UDP that is so old has its ACK, ms: the node ends a leg that has none after 5 s.
+/// A call answered over UDP this long ago must have been ACKed, since the node ends a leg without an ACK after 5 s, ms.
 pub const ACK_MS: u64 = 8_000;
 
-/// An answer to such a caller that has no ACK after this time, ms, was lost, or the caller is not there: a carrier
-/// acknowledges it within a round trip.
+/// A 200 OK without an ACK after this time was lost, or the caller does not exist: a carrier ACKs within a round trip,
+/// ms.
 pub const ACK_LATE_MS: u64 = 1_000;
 
-/// How long calls without ACK over a trunk are doubted after one that came while answers lacked theirs, ms.
+/// How long a trunk's unacknowledged calls are suspected of being forged, after a call arrived while ACKs were overdue,
+/// ms.
 pub const DOUBTED_MS: u64 = 60_000;
-/// Meanwhile such calls count for one of so many of its channels at most.
+/// During that time, unacknowledged calls count for at most 1/N of the trunk's channels.
 pub const DOUBTED_PART: usize = 4;
 
-/// Calls of one extension that wait in queues, or talk with agents who have answered them there; a further one gets 403.
-/// A person has one or two, and others wait behind them. Extensions with a fixed `contact` have no such limit.
+/// An extension's calls that are queued or connected to an agent through a queue; further ones get 403. A person has
+/// one or two, and other callers wait behind them. Extensions with a static `contact` are exempt.
 pub const QUEUED_PER_EXTENSION: usize = 4;
 
-/// Callers who have proved nothing, in one queue; a further one finds the queue full. If the queue takes only so
-/// many callers, they get half of the places at most.
+/// Guest callers per queue; further ones find it full. If the queue has a size limit, guests get at most half of it.
 pub const STRANGERS_PER_QUEUE: usize = 50;
 
-/// Live calls of strangers from one source (an IPv4 address, or a /64 of IPv6), over all nodes. A further one gets
-/// 503. An office without a trunk seldom has more callers at once.
+/// Live guest calls per source (an IPv4 address or an IPv6 /64), cluster-wide; further ones get a 503 response. An
+/// office without a trunk rarely has more concurrent callers.
 pub const STRANGER_CALLS_PER_SOURCE: usize = 5;
 
-/// Sources that are held back, over all nodes. With a further one, the one that would be free first is free at
-/// once.
+/// Banned sources, cluster-wide. A further ban evicts the one that expires first.
 pub const BANS: usize = 10_000;
 
-/// How long a source is held back, ms. If it goes on, it is held back again within a second.
+/// Ban duration, ms. A source that persists is banned again within a second.
 pub const BAN_MS: u64 = 3_600_000;
 
-/// Longest ban that somebody may give by hand, ms: a year.
+/// Maximum duration of a manual ban, ms: a year.
 pub const BAN_BY_HAND_MS: u64 = 365 * DAY_MS;
 
-/// Networks that may be held back by hand; more are refused. Each message of an unknown sender is compared with all
-/// of them.
+/// Maximum manually banned networks. Every message from an unknown source is checked against all of them.
 pub const BANNED_NETWORKS: usize = 200;
 
-/// The shortest prefix of a network that is held back by hand, for IPv4 and for IPv6; a wider one is refused as a
-/// typing mistake.
+/// Minimum prefix length of a manual ban, for IPv4 and IPv6. A wider network is rejected as a likely typo.
 pub const BANNED_PREFIXES: (u8, u8) = (8, 19);
 
-/// Bytes of the reason for a ban by hand; a longer one is refused.
+/// Maximum length of a manual ban's reason.
 pub const BAN_REASON_BYTES: usize = 200;
 
-/// How long the other nodes do not check the passwords of one account for a source that has guessed at it, ms.
-/// For as long, the node that has noticed it forgives those guesses. If a source has tried many accounts, all nodes
-/// check few passwords there for as long; then it is slowed down for the rest of [`BAN_MS`].
+/// How long the other nodes refuse to authenticate an account for a source that brute-forced it, ms. The detecting node
+/// disregards those failures for the same time. A source that tried many accounts gets few authentication attempts on
+/// any node for this long, and is then throttled for the rest of [`BAN_MS`].
 pub const BAN_ACCOUNT_MS: u64 = 150_000;
 
-/// Sources in one command of a node that has noticed them; others follow with the next one.
+/// Suspect sources that a node reports per command; the rest follow in the next one.
 pub const SUSPECTS_TOLD: usize = 64;
 
-/// Bytes of the name of an account that are kept with a ban; the rest is cut.
+/// Length of the account name stored with a ban; the rest is truncated.
 pub const BANNED_ACCOUNT_BYTES: usize = 64;
 
-/// Calls in one command that a company's own system has taken; others follow with the next one.
+/// Completed CRM write-backs reported per command; the rest follow in the next one.
 pub const OWED_WRITTEN: usize = 200;
 
-/// Backups of a node's machine that the others know of; of more, those that nothing removes, and the newest.
+/// Backups that a node reports to the cluster. Those exempt from rotation take precedence, then the newest.
 pub const BACKUPS_TOLD: usize = 32;
 
-/// Rules, with their parts, that may be used to say one number; a number that needs more is not said. Long ones need
-/// some hundred.
+/// Budget of rules and rule parts for spelling out one number; beyond it the spell-out fails. Long numbers need a few
+/// hundred.
 pub const RULE_STEPS_MAX: usize = 4_096;
 
 pub const RULE_DEPTH_MAX: usize = 64;
 
-/// Words of one value: a number that needs more is not said, and of digits and letters the end is left out.
+/// Prompts per value. A longer number fails to spell out; a longer string of digits and letters is truncated.
 pub const VALUE_WORDS_MAX: usize = 4_096;
 
 /// The backoff after the first panic of a command or deadline. It doubles with each further one.

@@ -1,11 +1,11 @@
-//! Suggests the name that was meant when somebody writes one that does not exist.
+//! "Did you mean" suggestions for unknown names.
 
-/// The name nearest to `text`, if it is near enough to be a typing mistake. Another number is none: 1021
-/// does not mean 1001, nor `a1021` the agent `a1001`.
+/// The known name closest to `text`, if it is close enough to be a typo. Names with different digits never match: 1021
+/// is not a typo of 1001, nor `a1021` of `a1001`.
 pub fn nearest<'k>(text: &str, known: impl Iterator<Item = &'k str>) -> Option<&'k str> {
     let letters = text.chars().count();
     let limit = (letters / 2).clamp(1, 4);
-    // Texts of requests may be long, and names many.
+    // Cheap pre-filter: request text may be long, and there may be many names.
     let is_as_long = |name: &&str| name.chars().count().abs_diff(letters) <= limit;
     let digits = |name: &str| -> String {
         let digits = name.chars().filter(char::is_ascii_digit);
@@ -25,7 +25,7 @@ pub fn nearest<'k>(text: &str, known: impl Iterator<Item = &'k str>) -> Option<&
         .map(|(_, name)| name)
 }
 
-/// Levenshtein distance in letters.
+/// Levenshtein distance in characters.
 fn distance(left: &str, right: &str) -> usize {
     let right: Vec<char> = right.chars().collect();
     let mut row: Vec<usize> = (0..=right.len()).collect();

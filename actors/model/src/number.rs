@@ -1,34 +1,32 @@
-//! Telephone numbers as the world writes them (ITU-T E.164): `+`, country code, number.
+//! Telephone numbers in ITU-T E.164 format: `+`, country code, national number.
 //!
-//! Dialled and written numbers are turned into this form before they are proposed, by the rules of
-//! the tenant's country. Nothing here knows countries.
+//! Numbers are normalised by the rules of the tenant's country before they are proposed. This module has no
+//! country-specific logic.
 
 use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// Digits of the longest number (E.164 §6).
+/// Maximum number of digits (E.164 §6).
 pub const DIGITS_MAX: usize = 15;
-/// Digits of the shortest number with a country code; shorter ones are extensions and services.
+/// Minimum number of digits, including the country code; shorter numbers are extensions and service codes.
 pub const DIGITS_MIN: usize = 7;
 
-/// A number with its country code. A country code never begins with 0, so the digits are
-/// a number without loss.
+/// A number with its country code. Country codes never start with 0, so an integer stores the digits losslessly.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct E164(u64);
 
 impl E164 {
-    /// The number with these digits, country code first, without `+`; `None` if they are no such
-    /// number.
+    /// Parses the digits that follow the `+`; `None` if they are not a valid number.
     pub fn from_digits(digits: &str) -> Option<Self> {
         let length = (DIGITS_MIN..=DIGITS_MAX).contains(&digits.len());
         let fits = length && !digits.starts_with('0') && digits.bytes().all(|byte| byte.is_ascii_digit());
         digits.parse().ok().filter(|_| fits).map(Self)
     }
 
-    /// As part of a key: numeric order.
+    /// Key encoding, which sorts numerically.
     pub fn to_be_bytes(self) -> [u8; 8] {
         self.0.to_be_bytes()
     }

@@ -1,9 +1,8 @@
-//! Recordings of calls: what the row of a live call says of its own, and the row that stays.
+//! Call recordings: the recording state in a live call's row, and the persistent recording row.
 //!
-//! A recording has its id from the commit with which it begins, and its row stands from then on. So
-//! neither the death of a node nor a transfer can part a recording from its call. The sound itself is in
-//! files of the nodes, sealed with a key that only the row has. So with the row the sound is gone, and the
-//! nodes delete the files later.
+//! A recording gets its id and row in the commit that starts it, so neither a node failure nor a transfer can separate
+//! it from its call. The audio is stored in files on the nodes, encrypted with a key that only the row holds. Deleting
+//! the row therefore destroys the audio, and the nodes remove the files later.
 
 pub mod archive;
 mod calls;
@@ -25,7 +24,7 @@ use crate::voicemail::mailbox::CallerRecording;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordingNotice {
     pub sound: BlobId,
-    /// Since when the parties are to hear it.
+    /// When the notice became due.
     pub since: TimeMs,
 }
 
@@ -33,27 +32,27 @@ pub struct RecordingNotice {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Recording {
-    /// Its id, once it has begun.
+    /// Set once recording has started.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub id: Option<RecordingId>,
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub began_at: TimeMs,
-    /// The announcement, from when on the parties are to hear it.
+    /// The recording notice, once it is due.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub notice: Option<RecordingNotice>,
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub is_paused: bool,
-    /// A party takes part who is never to be recorded.
+    /// A party that must never be recorded is in the call.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub is_barred: bool,
-    /// A party does not want it, or has come from a call that is never recorded.
+    /// A party has opted out, or came from a call that is never recorded.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub is_refused: bool,
-    /// It is over before the call is: the call has come to a conference room, where others know nothing
-    /// of it.
+    /// The recording ended before the call did, because the call entered a conference room whose participants were not
+    /// notified.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub is_over: bool,
-    /// The queues whose talks are heard in it.
+    /// The queues whose calls it contains.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub queues: BTreeSet<QueueName>,
     /// The rule of an earlier route or ring group, or one that a party brought from another call.
@@ -64,7 +63,7 @@ pub struct Recording {
     pub room: Option<Box<RoomRecording>>,
 }
 
-/// The recording of a conference room, which is separate from what its first participant's call had before.
+/// A conference room's recording, separate from any earlier recording of its first participant's call.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RoomRecording {
     pub name: String,
@@ -84,7 +83,7 @@ impl Recording {
         self.id.filter(|_| !stops)
     }
 
-    /// Its state in one word; `None` if there is nothing to say.
+    /// The state as a keyword; `None` if there is no recording to report.
     pub fn state(&self) -> Option<&'static str> {
         match self.id {
             _ if self.is_refused => Some("refused"),
@@ -95,27 +94,27 @@ impl Recording {
     }
 }
 
-/// The far ends that are recorded now.
+/// The legs that are currently being recorded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordedLegs {
     pub recording: RecordingId,
-    /// The epoch of the call. It tells the sound of one owner from that of the next.
+    /// The call's epoch, which distinguishes audio written by successive owners.
     pub epoch: u32,
     pub began_at: TimeMs,
     /// Legs on the first channel: the customer.
     pub customers: BTreeSet<LegId>,
-    /// Legs on the second channel: everybody else.
+    /// Legs on the second channel: all other parties.
     pub others: BTreeSet<LegId>,
-    /// The silence that ends what a single caller speaks, ms; `None` in a talk.
+    /// Silence timeout when a caller is recorded alone, ms; `None` for a conversation.
     pub silence_ms: Option<u64>,
     /// A prompt that starts now, and is recorded on the first channel.
     pub prompt: Option<BlobId>,
 }
 
-/// A mark and a sentence that a supervisor has left on a recording.
+/// A supervisor's rating and comment on a recording.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Review {
-    /// From 1, the worst, to 5.
+    /// From 1 (worst) to 5.
     pub mark: u8,
     pub text: String,
     /// The name of the supervisor's token.
@@ -125,50 +124,49 @@ pub struct Review {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordingRow {
-    /// Its id; also its place in the list, since ids rise with the log.
+    /// Also the sort key, since ids increase with the log index.
     pub id: RecordingId,
     pub call: CallId,
     pub tenant: TenantId,
     pub from: String,
     pub to: String,
-    /// The last queue of the call.
+    /// The call's last queue.
     pub queue: Option<QueueName>,
-    /// All queues whose talks are heard in it.
+    /// All queues whose calls it contains.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub queues: BTreeSet<QueueName>,
-    /// The one of them that the call belongs to only through its campaign.
+    /// The entry of `queues` that the call belongs to only through its campaign.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub campaign_queue: Option<QueueName>,
-    /// The agents who talked.
+    /// The agents who took part.
     pub agents: BTreeSet<AgentId>,
     pub began_at: TimeMs,
-    /// When its call ended, or came to a conference room.
+    /// When its call ended or entered a conference room.
     pub ended_at: Option<TimeMs>,
-    /// It is kept until somebody says otherwise.
+    /// Under legal hold: retained until the hold is released.
     pub is_held: bool,
-    /// The mark and the sentence that a supervisor has left on it.
+    /// A supervisor's rating and comment.
     pub review: Option<Review>,
-    /// The key of its sound, itself sealed with a key of the cluster. Empty before the first sound is
-    /// written.
+    /// The audio encryption key, wrapped with a cluster key. Empty until the first audio is written.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default", with = "crate::encoding::bytes")]
     pub key: Vec<u8>,
-    /// The nodes that have noted that all of its sound is on their disks. Nodes that were removed since
-    /// may be among them: `State::replica_nodes` leaves these out.
+    /// Nodes that have reported a complete replica. May include removed nodes, which `State::replica_nodes` filters
+    /// out.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub copies: BTreeSet<NodeId>,
-    /// Samples that each of these copies has.
+    /// The length of each replica, in samples.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub samples: u64,
-    /// It is a message in a mailbox, or a greeting of one. The mailbox says how long it is kept, and for whom.
+    /// A voicemail message or greeting, whose mailbox governs retention and access.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_message: bool,
-    /// The value that it stands for, if a caller has said it in a flow.
+    /// The flow variable that it belongs to, if it is a recorded IVR answer.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub answers: Option<String>,
-    /// The client company for which the call was answered.
+    /// The client for which the call was answered.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,
-    /// Its object in the archive, from just before the upload on.
+    /// Its archive object, set just before the upload.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub archive: Option<ArchiveObject>,
     /// Set for a training call.
@@ -176,21 +174,21 @@ pub struct RecordingRow {
     pub training: Option<Box<crate::training::Training>>,
 }
 
-/// A new key for the sound of a recording.
+/// A new encryption key for a recording's audio.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SealedKey {
     pub recording: RecordingId,
-    /// The key, drawn by the node that proposes it, and sealed with a key of the cluster.
+    /// Generated by the proposing node, and wrapped with a cluster key.
     #[serde(with = "crate::encoding::bytes")]
     pub key: Vec<u8>,
 }
 
-/// The sound of a recording that a node has on its disk.
+/// A node's local replica of a recording's audio.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "SoundCopy")]
 pub struct AudioReplica {
     pub recording: RecordingId,
-    /// Samples that are there, each undamaged. `None` if a copy that was whole is damaged or missing.
+    /// The number of intact samples. `None` if a previously complete replica is corrupt or missing.
     pub samples: Option<u64>,
 }
 
@@ -204,7 +202,7 @@ impl RecordingRow {
         self.archive.as_ref().filter(|object| object.is_verified)
     }
 
-    /// The row of something that the caller has spoken alone.
+    /// Builds the row for a caller-only recording, such as a voicemail or IVR answer.
     pub fn new(spoken: CallerRecording, call: &CallRow, ended_at: Option<TimeMs>) -> Self {
         Self {
             from: call.from.number.clone(),
@@ -216,7 +214,7 @@ impl RecordingRow {
         }
     }
 
-    /// How much of the room for words in flows it takes, ms.
+    /// Its duration if it is a recorded IVR answer, which counts against their storage quota, ms.
     pub fn spoken_ms(&self) -> u64 {
         let ended_at = self.ended_at.filter(|_| self.answers.is_some());
         ended_at.map_or(0, |end| end.since(self.began_at))
@@ -243,8 +241,8 @@ impl RecordingRow {
         })
     }
 
-    /// The row as it is to be written over the one that is there: that has the key, and people may have
-    /// left something on it. `None` if it was deleted while the call went on.
+    /// Merges this row with the stored one, preserving its key, replicas, hold and review. `None` if the stored row was
+    /// deleted during the call.
     pub fn merged_with(&self, known: Option<Self>) -> Option<Self> {
         match known {
             Some(known) => Some(Self {
@@ -263,14 +261,13 @@ impl RecordingRow {
 }
 
 impl CallRow {
-    /// True for a call that is never recorded, whatever the site says: one to an emergency service, and
-    /// one in a conference room without a policy.
+    /// True for a call that is never recorded, regardless of the site: an emergency call, or one in a conference room
+    /// without a recording policy.
     pub fn is_private(&self) -> bool {
         self.emergency.is_some() || self.room().is_some() && self.recording.room.is_none()
     }
 
-    /// True while two at least talk with each other, so that there is something to record. Nobody talks
-    /// while one of two holds the other.
+    /// True while at least two parties are in conversation. A two-party call on hold is not recordable.
     pub fn is_recordable(&self) -> bool {
         let is_up = |leg: &&LegRow| leg.is_live() && leg.answered_at.is_some();
         let talks =
@@ -278,17 +275,16 @@ impl CallRow {
         talks && self.whisper_leg().is_none() && !self.is_held() && !self.is_private()
     }
 
-    /// True for a party that knows that it is recorded: it has heard the announcement. Agents do not hear
-    /// that with each caller: they know the rules of their queues.
+    /// True if the party has heard the recording notice, or needs none. Agents do not get it on each call, since they
+    /// know their queues' policy.
     fn knows_of_recording(&self, leg: &LegRow, observed: &CallObserved) -> bool {
         let seen = observed.legs.get(&leg.id);
         let is_agents = matches!(leg.role, LegRole::Agent(_));
         is_agents || self.recording.notice.is_none() || seen.is_none_or(|seen| seen.informed)
     }
 
-    /// The announcement that this leg is to hear now, instead of `own`, because the call is to be
-    /// recorded. A caller hears it while waiting for an agent. In a talk, each party hears it that does not
-    /// know, and so do those who could talk with nobody else meanwhile.
+    /// The recording notice to play to this leg instead of `audio`, if any. A queued caller hears it while waiting. In
+    /// a conversation it plays to each party that has not been notified, and to any party left with no notified peer.
     pub(crate) fn recording_notice_for(&self, leg: &LegRow, own: &Audio, observed: &CallObserved) -> Option<BlobId> {
         let is_off = self.recording.is_refused || self.recording.is_over;
         let notice = self.recording.notice.filter(|_| !is_off)?;
@@ -306,14 +302,14 @@ impl CallRow {
         is_free.then_some(notice.sound)
     }
 
-    /// Since when the far end of a leg has been able to hear the announcement, at the latest.
+    /// The latest time from which this leg has been able to hear the notice.
     pub fn notice_audible_since(&self, leg: LegId) -> Option<TimeMs> {
         let notice = self.recording.notice?;
         if let Some(room) = &self.recording.room {
             return room.notified.get(&leg).copied();
         }
         let answered_at = self.leg(leg)?.answered_at?;
-        // It may have come from another call. The time of a transfer is noted as earlier by up to this.
+        // The leg may have come from another call. A transfer's time may be backdated by up to the grace period.
         let passed_on = self.transfers.last();
         let passed_on = passed_on.map(|last| last.since.plus(limits::TRANSFER_LEFT_MS));
         let since = notice.since.max(answered_at);
@@ -328,7 +324,7 @@ impl CallRow {
         }
     }
 
-    /// The caller who speaks into a mailbox or for a flow now.
+    /// The caller's leg, while it is recording a voicemail or IVR answer.
     fn own_tape(&self, observed: &CallObserved) -> Option<RecordedLegs> {
         let spoken = self.caller_recording()?;
         let caller = self.caller().filter(|leg| leg.is_live() && !leg.held)?;
@@ -344,8 +340,8 @@ impl CallRow {
         })
     }
 
-    /// The far ends to be recorded now: those who are connected, do not hold, and know that they are
-    /// recorded; or the caller who speaks into a mailbox or for a flow.
+    /// The legs to record now: those that are connected, not on hold and notified; or a caller who is recording a
+    /// voicemail or IVR answer.
     pub(crate) fn recorded_legs(&self, observed: &CallObserved) -> Option<RecordedLegs> {
         if self.is_training() {
             return self.training_recorded_legs(observed);
@@ -362,7 +358,7 @@ impl CallRow {
         let outside = talk.iter().filter(|leg| self.is_from_outside(leg));
         let mut customers: BTreeSet<LegId> = outside.map(|leg| leg.id).collect();
         if customers.is_empty() || customers.len() == talk.len() {
-            // Of two in the house, or two outside, the first has the first channel.
+            // If all parties are internal, or all external, the first one takes the first channel.
             customers = talk.first().map(|leg| leg.id).into_iter().collect();
         }
         let is_heard = |leg: &&LegRow| !leg.held && self.knows_of_recording(leg, observed);
@@ -383,7 +379,7 @@ impl CallRow {
 }
 
 impl RecordingRow {
-    /// Notes how much sound a node has. If that is more than the others have, their copies are not whole.
+    /// Records the length of a node's replica. A longer replica makes the shorter ones incomplete.
     pub fn note_copy(&mut self, node: NodeId, samples: Option<u64>) {
         let Some(samples) = samples else {
             self.copies.remove(&node);

@@ -1,4 +1,4 @@
-//! Reads a table of any size.
+//! Paged table scans.
 
 use crate::ports::{Row, RowsRead, Table};
 

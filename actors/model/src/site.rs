@@ -1,6 +1,5 @@
-//! The site: the declarative, replicated configuration of a tenant, validated and normalised.
-//! Reading TOML, files and line numbers happens before, in the daemon; a [`Site`] can be applied
-//! without further checks.
+//! The site: a tenant's declarative, replicated configuration, validated and normalised. The daemon parses the TOML and
+//! resolves files beforehand, so a [`Site`] can be applied without further checks.
 
 mod account;
 mod attendant;
@@ -114,7 +113,7 @@ use crate::targets::TargetSpec;
 use crate::targets::canary::CanarySpec;
 
 named_enum! {
-    /// How calls follow when a service address gets another holder.
+    /// How calls fail over when a service address moves to another node.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     #[serde(rename = "TakeoverMode")]
     pub enum FailoverMode {
@@ -129,13 +128,13 @@ named_enum! {
 /// A digest algorithm offered in challenges (RFC 8760).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum DigestAlgorithm {
-    /// MD5, for phones that know nothing better.
+    /// MD5, for phones without SHA-256 support.
     Md5,
     Sha256,
 }
 
 impl DigestAlgorithm {
-    /// Both, in the order documents list them.
+    /// All algorithms, in documentation order.
     pub const ALL: [Self; 2] = [Self::Sha256, Self::Md5];
 
     /// The name in site files and challenges (RFC 8760 §2.1).
@@ -148,38 +147,37 @@ impl DigestAlgorithm {
 }
 
 named_enum! {
-    /// How a queue picks among the agents who could take a caller.
+    /// How a queue selects among eligible agents.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     pub enum Strategy {
         #[default]
         LongestIdle = "longest-idle",
-        /// The agent whose last offer lies back furthest.
+        /// The agent who was least recently offered a call.
         RoundRobin = "round-robin",
         /// The agent with the fewest calls since sign-in.
         FewestCalls = "fewest-calls",
         /// The agent with the least talk time since sign-in.
         LeastTalk = "least-talk",
-        /// The first one in the order of the site file.
+        /// The first agent in site file order.
         Linear = "linear",
-        /// All agents at once; the first answer wins.
+        /// All agents in parallel; the first to answer wins.
         RingAll = "ring-all",
-        /// Any agent, drawn from the log.
+        /// A pseudo-random agent, seeded from the log.
         Random = "random",
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct ExtensionSpec {
-    /// SIP URI of a fixed device that neither registers nor is challenged.
+    /// SIP URI of a static device that neither registers nor authenticates.
     pub contact: Option<String>,
-    /// Interval of OPTIONS checks, s; 0 = none; `None` = as usual while a signed-in agent
-    /// works at its registered phone.
+    /// OPTIONS ping interval, s; 0 = off; `None` = the default interval while a signed-in agent uses its registered
+    /// phone.
     pub qualify_s: Option<u32>,
-    /// Calls over trunks at once; `None` = as many as there are channels. Emergency calls are
-    /// not counted.
+    /// Maximum concurrent trunk calls; `None` = limited only by channels. Emergency calls do not count.
     #[default(Some(limits::CALLS_OUT))]
     pub calls_out: Option<u32>,
-    /// It takes one call at a time: a second one finds it busy instead of ringing.
+    /// Disables call waiting: a second call gets busy.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub one_call: bool,
     /// IVR callers cannot select it by direct dial, by name or through a variable target.
@@ -188,13 +186,13 @@ pub struct ExtensionSpec {
     /// The spelling for dial-by-name, if that is not `name`.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub directory_name: Option<String>,
-    /// The pickup group: its members answer each other's calls.
+    /// The pickup group, whose members can answer each other's calls.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub pickup: Option<String>,
-    /// The name that phones of the house show for it.
+    /// The display name on internal calls.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub name: Option<String>,
-    /// The number that is shown to those it calls outside, instead of the one by the trunk's rule.
+    /// The outbound caller ID, which overrides the trunk's rule.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub caller_id: Option<String>,
     /// The caller ID of its emergency calls, on every trunk.
@@ -206,13 +204,13 @@ pub struct ExtensionSpec {
     /// It is hidden from the phonebook and from dial-by-name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_unlisted: bool,
-    /// Whether its signalling and its sound are encrypted.
+    /// The encryption policy for signalling and media.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub secure: EncryptionPolicy,
-    /// Further limits of its calls outside.
+    /// Further limits on outbound calls.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub limits: LimitSpec,
-    /// The client company for which it calls outside.
+    /// The client that its outbound calls are attributed to.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -224,7 +222,7 @@ pub struct ExtensionSpec {
 pub enum Target {
     Queue(QueueName),
     Extension(Extension),
-    /// A number outside, written so that a route takes it.
+    /// An external number, in a form that matches a route.
     Outside(String),
     Group(GroupName),
     /// A menu, a flow, or a mailbox.
@@ -243,15 +241,15 @@ impl fmt::Display for Target {
     }
 }
 
-/// A number that can be dialled beside the extensions.
+/// A dialable number other than an extension.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NumberSpec {
     pub target: Target,
-    /// True when anonymous callers may reach it.
+    /// Unauthenticated callers may reach it.
     pub public: bool,
-    /// Prompt played once before the target, after the answer.
+    /// A prompt played once after answering, before routing to the target.
     pub greeting: Option<BlobId>,
-    /// Hours outside which it leads elsewhere; `None` = always open.
+    /// Business hours and the after-hours action; `None` = always open.
     pub hours: Option<(HoursName, AfterHoursAction)>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub record: Option<RecordRule>,
@@ -269,9 +267,9 @@ impl NumberSpec {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Closed")]
 pub enum AfterHoursAction {
-    /// They go to this target instead, without the greeting.
+    /// Routes to this target instead, without the greeting.
     To(Target),
-    /// They are told that nobody is there, in this language, and the call ends.
+    /// Plays the closed announcement in this language, and hangs up.
     Told(Language),
 }
 
@@ -279,54 +277,53 @@ pub enum AfterHoursAction {
 pub struct Treatment {
     /// Language of the announcements.
     pub language: Language,
-    /// Pause before the first announcement and between two, ms; 0 = none.
+    /// Delay before the first announcement and between announcements, ms; 0 = no announcements.
     pub announce_ms: u64,
-    /// Whether callers are told their place.
+    /// Announces the queue position.
     pub position: bool,
-    /// Whether callers are told the expected wait.
+    /// Announces the estimated wait.
     pub expected_wait: bool,
-    /// The key that plays the advert, and the advert.
+    /// The DTMF digit that plays the advert, and its audio.
     pub advert: Option<(DtmfDigit, BlobId)>,
-    /// The key that leaves the queue, and where to.
+    /// The DTMF digit that leaves the queue, and its target.
     pub exit: Option<(DtmfDigit, Target)>,
-    /// How long a caller waits at most, ms, and where the caller goes then.
+    /// The maximum wait, ms, and the overflow target.
     pub max_wait: Option<(u64, Target)>,
-    /// How many callers wait at most, and where further callers go.
+    /// The maximum queue length, and the overflow target.
     pub max_length: Option<(u32, Target)>,
-    /// Where callers go while nobody who could serve them is at work.
+    /// The overflow target while no eligible agent is signed in.
     pub unstaffed: Option<Target>,
-    /// How long the place of a caller who left without an answer is kept for the same
-    /// number, ms; 0 = not at all.
+    /// How long an abandoned caller's position is saved for a redial from the same number, ms; 0 = off.
     pub redial_ms: u64,
-    /// Whether and how callers may be called back.
+    /// Callback settings, if callbacks are enabled.
     pub callback: Option<Callback>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct QueueSpec {
     pub strategy: Strategy,
-    /// How long one offer rings, ms.
+    /// Ring timeout of an offer, ms.
     #[default(15_000)]
     pub ring_ms: u64,
-    /// After-call work, ms, of agents who have no time of their own.
+    /// Wrap-up time, unless the agent overrides it, ms.
     #[default(10_000)]
     pub wrap_ms: u64,
     /// How long a new caller waits for a routing application before agents are offered the call, ms.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub route_wait_ms: u64,
-    /// Missed offers in a row before the agent is paused; 0 = never.
+    /// Consecutive missed offers before the agent is paused; 0 = never.
     #[default(3)]
     pub missed_max: u32,
     pub music: Option<BlobId>,
-    /// Sound that an agent who answers hears before being connected with the caller.
+    /// Whisper announcement played to the answering agent before the caller is connected.
     pub agent_announcement: Option<BlobId>,
-    /// Target of the service level, ms.
+    /// Service level threshold, ms.
     #[default(limits::SL_TARGET_MS)]
     pub sl_ms: u64,
-    /// The service level that the queue is to reach, in percent; `None` = as usual.
+    /// Service level target, in percent; `None` = the default.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub sl_percent: Option<u64>,
-    /// A caller who leaves before this does not count against the service level, ms.
+    /// Calls abandoned within this time do not count against the service level, ms.
     #[default(limits::SHORT_ABANDON_MS)]
     pub short_abandon_ms: u64,
     pub sl_formula: Formula,
@@ -335,40 +332,39 @@ pub struct QueueSpec {
     pub treatment: Treatment,
     /// Added to the score of each caller.
     pub weight: i64,
-    /// Score a caller gains with each second of waiting.
+    /// Score gained per second of waiting.
     #[default(1)]
     pub slope: u32,
-    /// A caller who has waited this long, ms, is overtaken by nobody who came later.
+    /// After waiting this long, a caller cannot be overtaken by later arrivals, ms.
     #[default(600_000)]
     pub age_max_ms: u64,
     /// The skills an agent must have.
     pub skills: SkillRule,
-    /// Lets more agents serve as the wait grows, earliest step first.
+    /// Steps that widen the agent pool as the wait grows, earliest first.
     pub relax: Vec<RelaxStep>,
-    /// How long a caller waits for one particular agent before any agent may serve, ms.
+    /// How long a caller waits for a preferred agent before any agent is eligible, ms.
     pub sticky_ms: u64,
-    /// How long an agent may hold a caller before supervisors are told, ms; 0 = without limit,
-    /// `None` = as usual.
+    /// Hold time after which supervisors are alerted, ms; 0 = unlimited, `None` = the default.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub hold_max_ms: Option<u64>,
-    /// After so long on hold a caller goes back to the queue, ms; 0 = never.
+    /// Hold time after which the caller is requeued, ms; 0 = never.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub hold_return_ms: u64,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub record: Option<RecordRule>,
-    /// The flow that asks callers about the talk when the agent has hung up.
+    /// The post-call survey flow, which starts when the agent hangs up.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub survey: Option<FlowName>,
-    /// Whether agents have to choose an outcome, if the site has some.
+    /// Whether agents must choose an outcome, if the site defines any.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub outcome: OutcomeRule,
     /// Customer key fields that must be set, or skipped with a reason, before wrap-up ends.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub required_fields: Vec<String>,
-    /// The script that agents see during the talk, by its name.
+    /// The name of the agent script.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub guide: Option<String>,
-    /// The address that agents' screens open with a call; names in braces stand for values.
+    /// The screen pop URL, with `{name}` placeholders.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub pop: Option<String>,
     /// Live alarm thresholds.
@@ -395,7 +391,7 @@ impl QueueSpec {
         Self { strategy, ring_ms, wrap_ms, missed_max, treatment: Treatment::default(), ..Self::default() }
     }
 
-    /// The rule in force after `step` steps of [`QueueSpec::relax`]: the last one given.
+    /// The skill rule in effect after `step` steps of [`QueueSpec::relax`].
     pub fn skills_at(&self, step: usize) -> &SkillRule {
         let given = self.relax.iter().take(step).rev();
         given.filter_map(|step| step.skills.as_ref()).next().unwrap_or(&self.skills)
@@ -406,8 +402,8 @@ impl QueueSpec {
         self.relax.iter().take_while(|step| step.after_ms <= waited_ms).count()
     }
 
-    /// True when an agent may serve after `step` steps: because the agent serves this queue, or a
-    /// queue or team that a step has added so far. Skills are checked apart.
+    /// True if the agent is eligible after `step` steps: as a member of this queue, or of a queue or team added by
+    /// those steps. Skills are checked separately.
     pub fn admits_agent(&self, own: &QueueName, agent: &AgentSpec, step: usize) -> bool {
         let added = |step: &RelaxStep| {
             step.queues.iter().any(|queue| agent.queues.contains(queue))
@@ -419,20 +415,20 @@ impl QueueSpec {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RelaxStep {
-    /// Wait after which it holds, ms.
+    /// The wait after which the step applies, ms.
     pub after_ms: u64,
-    /// Replaces the rule so far; `None` leaves it.
+    /// Replaces the current skill rule; `None` keeps it.
     pub skills: Option<SkillRule>,
-    /// Queues whose agents may serve too.
+    /// Queues whose agents also become eligible.
     pub queues: BTreeSet<QueueName>,
-    /// Teams whose agents may serve too.
+    /// Teams whose agents also become eligible.
     pub teams: BTreeSet<TeamName>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PauseSpec {
     pub reason: String,
-    /// How long it may last, ms; `None` = as long as it takes.
+    /// Maximum duration, ms; `None` = unlimited.
     pub limit_ms: Option<u64>,
     /// True when the time counts as work, such as training.
     pub productive: bool,
@@ -443,50 +439,50 @@ pub struct AgentSpec {
     /// Display name, instead of the extension's.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub name: Option<String>,
-    /// Extension the agent works at unless signed in elsewhere.
+    /// The agent's default extension, unless signed in at another.
     pub extension: Option<Extension>,
-    /// SIP URI of a fixed device.
+    /// SIP URI of a static device.
     pub contact: Option<String>,
-    /// Further fixed devices, rung together with the first.
+    /// Further static devices, rung in parallel with the first.
     pub devices: Vec<String>,
     pub queues: BTreeSet<QueueName>,
-    /// Levels of skill, 1 to 10.
+    /// Skill levels, 1 to 10.
     pub skills: BTreeMap<SkillName, u8>,
     pub team: Option<TeamName>,
-    /// After-call work, ms, instead of the queue's.
+    /// Wrap-up time that overrides the queue's, ms.
     pub wrap_ms: Option<u64>,
-    /// Place in the order of the site file, from 0.
+    /// 0-based position in the site file.
     pub place: u32,
     /// Signed in as soon as the site is applied.
     pub signed_in: bool,
-    /// Interval of OPTIONS checks, s; 0 = none.
-    // Two silences in a row are noticed within 8 s.
+    /// OPTIONS ping interval, s; 0 = off.
+    // Detects two consecutive timeouts within 8 s.
     #[default(4)]
     pub qualify_s: u32,
-    /// Phones are asked to answer the calls of queues by themselves.
+    /// Requests auto-answer for queue calls.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub auto_answer: bool,
     /// Concurrent conversations by channel, where not the default.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub capacity: BTreeMap<Medium, u16>,
-    /// Chats are offered even if no client follows the inbox.
+    /// Chats are offered even if no client is subscribed to the agent's inbox.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub assume_inbox: bool,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub record: Option<RecordRule>,
-    /// An outside number that rings with the other phones.
+    /// An external number that rings in parallel with the other phones.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub outside: OutsidePhone,
 }
 
-/// How numbers are written in the tenant's country.
+/// The numbering plan of the tenant's country.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Numbering {
-    /// Country code, such as `86`; empty when only numbers with `+` are understood.
+    /// Country code, such as `86`; if empty, only numbers with `+` are recognised.
     pub country: String,
-    /// Area code without the trunk prefix, such as `10`; put before local numbers.
+    /// Area code without the trunk prefix, such as `10`; prepended to local numbers.
     pub area: String,
-    /// Digits dialled before the area code inside the country, such as `0`.
+    /// National prefix dialled before an area code, such as `0`.
     pub trunk_prefix: String,
     /// Digits dialled before a country code, such as `00`.
     pub international_prefix: String,
@@ -494,11 +490,11 @@ pub struct Numbering {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Provisioning {
-    /// Networks whose devices may fetch settings; without any, nobody may.
+    /// Networks from which phones may fetch their configuration; empty denies all.
     pub networks: Vec<ipnet::IpNet>,
-    /// Targets of the lamp keys of phones that have none of their own.
+    /// Default BLF key targets, for phones without their own.
     pub lamps: Vec<Target>,
-    /// Models with templates of the site's own, by name.
+    /// Phone models with custom templates, by name.
     pub models: BTreeMap<String, PhoneModel>,
     /// Phones get the company phonebook.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -518,7 +514,7 @@ pub struct SharedContact {
     pub client: Option<ClientName>,
 }
 
-/// A model of phones with a template of the site's own.
+/// A phone model with a custom template.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PhoneModel {
     /// The built-in model whose file names it uses.
@@ -527,14 +523,14 @@ pub struct PhoneModel {
 }
 
 named_enum! {
-    /// Whether agents can see that a supervisor listens to them.
+    /// Whether agents can see that a supervisor is monitoring them.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     #[serde(rename = "Listening")]
     pub enum MonitoringVisibility {
-        /// Their phones and lists say so.
+        /// Monitoring is indicated on their phones and in call lists.
         #[default]
         Shown = "shown",
-        /// They cannot.
+        /// Silent monitoring.
         Hidden = "hidden",
     }
 }
@@ -552,21 +548,21 @@ pub struct Site {
     // Baresip 1.0 does not answer a challenge that also offers other algorithms.
     #[default(vec![DigestAlgorithm::Md5])]
     pub digest: Vec<DigestAlgorithm>,
-    /// Time zone of its hours, days and months in reports: a name of the IANA database.
+    /// IANA time zone for the hours, days and months in reports.
     #[default("UTC")]
     pub timezone: String,
     #[default(limits::RECORDS_DAYS)]
     pub records_days: u32,
     pub numbering: Numbering,
-    /// Emergency numbers as they are dialled inside the country.
+    /// Emergency numbers as dialled domestically.
     pub emergency: BTreeSet<String>,
-    /// Music for a party on hold in a call that came through no queue.
+    /// Music on hold for calls that did not come through a queue.
     pub music: Option<BlobId>,
-    /// Weights of the tiers of customers, by name.
+    /// Customer tier weights, by name.
     pub tiers: BTreeMap<String, i64>,
-    /// Service addresses of the cluster, in the order written.
+    /// The cluster's service addresses, in site file order.
     pub service_addresses: Vec<IpAddr>,
-    /// How calls follow when a service address gets another holder.
+    /// How calls fail over when a service address moves to another node.
     pub takeover: FailoverMode,
     /// Service addresses in these networks are routed.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -581,24 +577,23 @@ pub struct Site {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub networks: BTreeMap<String, NetworkSpec>,
     pub extensions: BTreeMap<Extension, ExtensionSpec>,
-    /// Extensions that were imported and are not in the site's text. They stay when another text is
-    /// applied, until an import removes them.
+    /// Imported extensions, which are not in the site file. They survive later applies until an import removes them.
     pub imported: BTreeSet<Extension>,
-    /// Numbers beside the extensions.
+    /// Dialable numbers other than extensions.
     pub numbers: BTreeMap<String, NumberSpec>,
     pub queues: BTreeMap<QueueName, QueueSpec>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub accounts: BTreeMap<AccountId, AccountSpec>,
     pub hours: BTreeMap<HoursName, HoursSpec>,
     pub agents: BTreeMap<AgentId, AgentSpec>,
-    /// Reasons for a pause in the order written; when there are any, one must be given.
+    /// Pause reasons, in site file order. If there are any, a pause requires one.
     pub pauses: Vec<PauseSpec>,
     pub trunks: BTreeMap<TrunkName, TrunkSpec>,
     /// Routes, in order of precedence.
     pub routes: Vec<RouteSpec>,
     /// Blobs the site needs, with their sizes in bytes.
     pub blobs: BTreeMap<BlobId, u64>,
-    /// The files that its text names, by the path written there. Those with secrets are not among them.
+    /// Files referenced by the site file, by their path there. Files with secrets are excluded.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub files: BTreeMap<String, BlobId>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -607,7 +602,7 @@ pub struct Site {
     pub codes: FeatureCodes,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub ring_groups: BTreeMap<GroupName, RingGroupSpec>,
-    /// Parking places by number.
+    /// Parking slots by number.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub parking: BTreeMap<String, ParkSpec>,
     /// Scorecards and sampling rules.
@@ -635,7 +630,7 @@ pub struct Site {
     /// Where a failed blind transfer goes first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub failed_transfer: crate::pbx::transfer::FailedTransfer,
-    /// The address of a router in front of all service addresses.
+    /// The public address of a NAT router in front of all service addresses.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub public: Option<NatSpec>,
     /// The public DNS name.
@@ -646,7 +641,7 @@ pub struct Site {
     /// Credentials for outbound HTTP requests, by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub credentials: BTreeMap<String, CredentialSpec>,
-    /// Hosts of web pages whose browsers may be phones, beside those of the exchange itself.
+    /// Web hosts, besides the PBX's own, whose pages may act as WebRTC phones.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub origins: BTreeSet<String>,
     /// The web origins that may embed the agent desktop, in lower case. A host may begin with `*.`.
@@ -655,7 +650,7 @@ pub struct Site {
     /// Conference rooms by number.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub rooms: BTreeMap<String, RoomSpec>,
-    /// Whether agents can see that a supervisor listens.
+    /// Whether agents can see that a supervisor is monitoring them.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub listening: MonitoringVisibility,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -664,38 +659,36 @@ pub struct Site {
     pub menus: BTreeMap<MenuName, MenuSpec>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub flows: BTreeMap<FlowName, FlowSpec>,
-    /// The voice of its texts; `None` = as their characters ask for.
+    /// The TTS voice; `None` selects one from each text's characters.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub voice: Option<String>,
-    /// The sounds of its texts, by the hash of how and what was spoken. A text that stays is not spoken
-    /// again.
+    /// Synthesised audio, keyed by a hash of the voice and text, so that unchanged texts are not synthesised again.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub spoken: BTreeMap<SpeechId, BlobId>,
-    /// Words in which values of its texts are said, by language, such as `de`.
+    /// Custom prompt sets for speaking values, by language, such as `de`.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub own_words: BTreeMap<String, crate::ivr::prompt_set::CustomPromptSet>,
-    /// Where flows look something up, by name.
+    /// Lookup endpoints for flows, by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub look_ups: BTreeMap<LookUpName, LookupSpec>,
-    /// Mailboxes, and how long messages are kept.
+    /// Mailboxes and voicemail retention.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub mailboxes: Mailboxes,
-    /// Emergency numbers that a number of the site answers while its hours are open, as in a plant with
-    /// a fire brigade of its own.
+    /// Emergency numbers that a site number answers during its business hours, as in a plant with its own fire brigade.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub emergency_here: BTreeSet<String>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub workplace: DesktopSpec,
-    /// Tables of customers that the exchange copies by itself, by name.
+    /// Periodic CRM syncs, by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub copies: BTreeMap<CopyName, SyncSpec>,
-    /// Companies' own systems in which customers stay, by name.
+    /// External CRMs, by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub crms: BTreeMap<CrmName, CrmSpec>,
-    /// Companies for which calls are answered, by name.
+    /// Outsourcing clients, by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub clients: BTreeMap<ClientName, ClientSpec>,
-    /// Reports that the exchange writes by itself, by name.
+    /// Scheduled reports, by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub reports: BTreeMap<ReportName, ReportSpec>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -710,15 +703,15 @@ pub struct Site {
     pub targets: BTreeMap<String, TargetSpec>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub canaries: BTreeMap<String, CanarySpec>,
-    /// Addresses to which events are sent, by name.
+    /// Webhooks, by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub webhooks: BTreeMap<WebhookName, WebhookSpec>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub privacy: Privacy,
-    /// Prices of calls outside, and the numbers that are closed.
+    /// Outbound call rates and barred numbers.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub tariff: Tariff,
-    /// Fields of customers, and kinds of record.
+    /// Customer fields and record kinds.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub records: RecordsSpec,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -731,18 +724,18 @@ impl Site {
         self.routed_networks.iter().any(|network| network.contains(&address))
     }
 
-    /// Music for a party on hold in a call of this queue, or of none.
+    /// The queue's music on hold, or else the site's.
     pub fn hold_music(&self, queue: Option<&QueueName>) -> Option<BlobId> {
         let queue = queue.and_then(|queue| self.queues.get(queue));
         queue.and_then(|queue| queue.music).or(self.music)
     }
 
-    /// The number that the far end of a trunk is shown for a caller with this one: the extension's own,
-    /// or the one that the trunk's rule makes.
+    /// The caller ID to present on a trunk for this calling number: the extension's own, or else the result of the
+    /// trunk's rule.
     pub fn outbound_caller_id(&self, trunk: &TrunkSpec, number: &str) -> String {
         let extension = self.extensions.get(&Extension::from(number));
         let own = extension.and_then(|spec| spec.caller_id.as_ref());
-        // A trunk without a rule leads to another exchange of the house, which knows the extensions.
+        // A trunk without a rule is a tie line to another internal PBX, which knows the extensions.
         match own.filter(|_| trunk.caller_id != CallerId::default()) {
             Some(own) => own.clone(),
             None => trunk.caller_id.presented_number(number),

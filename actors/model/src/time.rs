@@ -1,5 +1,4 @@
-//! Time as the log knows it: milliseconds since 1970 UTC, stamped by the leader.
-//! Nothing here reads a clock.
+//! Replicated time: milliseconds since 1970 UTC, as stamped on log entries by the leader. Nothing here reads a clock.
 
 use std::cell::Cell;
 use std::fmt;
@@ -24,12 +23,12 @@ impl TimeMs {
         Self(self.0.saturating_sub(ms))
     }
 
-    /// Milliseconds from `earlier` to here; zero when `earlier` is later.
+    /// Milliseconds since `earlier`, saturating at zero.
     pub fn since(self, earlier: Self) -> u64 {
         self.0.saturating_sub(earlier.0)
     }
 
-    /// Milliseconds to `other`, in either direction. A cache that measures age this way also expires when the date steps back.
+    /// The absolute difference in ms. A cache that measures age this way also expires when the wall clock steps back.
     pub fn distance(self, other: Self) -> u64 {
         self.0.abs_diff(other.0)
     }
@@ -48,11 +47,11 @@ impl TimeMs {
     }
 }
 
-/// Moves instants along with a step of the date, so that the intervals between them and the present stay.
+/// Shifts instants by a wall-clock step, preserving their distance from the present.
 #[derive(Clone, Copy, Debug)]
 pub struct TimeShift {
     pub by_ms: i64,
-    /// Instants up to this one stay, as does 0, which means "never".
+    /// Instants up to this one are not shifted, nor is 0, which means "never".
     pub after: TimeMs,
 }
 

@@ -25,8 +25,8 @@ impl Actor for CallActor {
     type Arguments = CallStart;
 
     async fn pre_start(&self, myself: ActorRef<Self::Msg>, start: CallStart) -> Result<CallState, ActorProcessingErr> {
-        // Do nothing yet. `CallRegistry` sends the first `Look` after it has registered this actor;
-        // before that, events of its legs would not find it.
+        // Do nothing yet. `CallRegistry` sends the first `Reconcile` after registering this actor; until then, leg
+        // events could not be routed to it.
         let mut observed = CallObserved::default();
         if let Some(caller) = start.caller {
             observed.legs.entry(caller).or_default();
@@ -68,8 +68,8 @@ impl Actor for CallActor {
         message: CallMessage,
         state: &mut CallState,
     ) -> Result<(), ActorProcessingErr> {
-        // Unlike other actors, this one knows things that are in no row yet: queued leg events and uncommitted
-        // observations. So it restarts in place, and loses only the message that made it panic.
+        // Unlike other actors, this one holds state that is in no row yet: queued leg events and uncommitted
+        // observations. So it restarts in place, and loses only the message that caused the panic.
         if let Err(panic) = catch_unwind(AssertUnwindSafe(|| handle(&myself, message, state))) {
             // A fresh history: one broken call does not make the node unhealthy.
             let backoff = Crashes::default().record("call-actor");
@@ -93,7 +93,7 @@ impl Actor for CallActor {
 }
 
 fn handle(myself: &ActorRef<CallMessage>, message: CallMessage, state: &mut CallState) {
-    // Its commit waits for that of the answer or change that follows at once.
+    // A media event is committed together with the answer or session change that immediately follows it.
     let waits = matches!(message, CallMessage::Leg(_, LegEvent::Media(_)));
     match message {
         CallMessage::Look => {}
@@ -117,6 +117,7 @@ fn handle(myself: &ActorRef<CallMessage>, message: CallMessage, state: &mut Call
     if waits {
         return;
     }
+    // Flushed twice, because `reconcile` may queue further observations or learn the epoch.
     state.flush(myself);
     let over = state.reconcile(myself);
     state.flush(myself);

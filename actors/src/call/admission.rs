@@ -66,7 +66,7 @@ impl CallState {
             let state = self.context.state.read();
             (state.meta.now, state.nodes.get(&self.context.node).map(|node| node.since))
         };
-        // After a stop of all nodes, cluster time may lack the downtime.
+        // After a full cluster outage, cluster time may not include the downtime.
         if up_since >= Some(row.started_at) {
             return true;
         }
@@ -77,7 +77,7 @@ impl CallState {
     }
 }
 
-/// An emergency call always goes on: dialling it twice is better than dropping it.
+/// Emergency calls are exempt: dialling one twice is better than dropping it.
 fn unconfirmed_caller(row: &CallRow) -> Option<(&LegRow, TimeMs)> {
     let received_at = row.unconfirmed_since.filter(|_| row.emergency.is_none())?;
     let caller = row.caller().filter(|leg| leg.seen == ObservedLegState::Fresh)?;

@@ -1,4 +1,4 @@
-//! Announcements to a caller who waits in a queue.
+//! Announcements to a queued caller.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ impl CallState {
         visit.map_or(0, |visit| visit.adverts)
     }
 
-    /// Starts the timer of the next queue announcement, if one is due and no timer runs.
+    /// Starts the timer for the next queue announcement, if one is due and no timer is running.
     pub(super) fn schedule_announcement(&mut self, pause_ms: Option<u64>, myself: &ActorRef<CallMessage>) {
         if let Some(pause_ms) = pause_ms
             && !self.announcing

@@ -1,10 +1,10 @@
-//! Keys that a phone presses during a talk: the code that begins a transfer, then the number of the
-//! party to be asked, and perhaps the code that lets all three talk.
+//! In-call DTMF: feature codes such as transfer and join, the number to consult, and PINs.
 //!
-//! They are put together here and committed as a whole. If another node takes the call over in the
-//! middle of a number, the phone has to dial that anew.
+//! Digits are collected here and committed as a whole. After a failover in the middle of a number, it has to be dialled
+//! again.
 //!
-//! Keys that are no code are for the other party. The legs are told so for each key, as soon as it is known.
+//! Digits that are not a feature code are relayed to the other party. Each digit's recipient is passed to the legs as
+//! soon as it is known.
 
 use ractor::ActorRef;
 use strowger_model::call::stage::InCallDtmfMode;
@@ -17,10 +17,10 @@ use super::{CallMessage, CallState};
 use crate::limits;
 use crate::ports::DtmfRecipient;
 
-/// Ends a number before the pause that would end it.
+/// Ends a number without waiting for the inter-digit timeout.
 const COMPLETE: char = '#';
 
-/// True for digits that end with a pause.
+/// Whether input in this mode ends with the terminator or the inter-digit timeout.
 fn is_typed(meaning: &InCallDtmfMode) -> bool {
     match meaning {
         InCallDtmfMode::Number
@@ -31,25 +31,25 @@ fn is_typed(meaning: &InCallDtmfMode) -> bool {
     }
 }
 
-/// Keys that mean nothing yet.
+/// Digits collected so far.
 #[derive(Debug, Default)]
 pub(super) struct DigitBuffer {
     leg: LegId,
     keys: String,
-    /// When the last one was pressed.
+    /// When the last digit arrived.
     at: Option<Instant>,
-    /// Rises with each key: only the pause after the last one ends a number.
+    /// Incremented per digit, so that only the last digit's timeout ends a number.
     count: u32,
-    /// Keys of which it is not known yet for whom they are, and the leg of their phone.
+    /// Digits whose recipient is not yet known, and the leg they came from.
     open: String,
     open_at: LegId,
 }
 
 impl DigitBuffer {
-    /// Takes in a key. Returns all that was dialled, if that is complete.
+    /// Adds a digit. Returns the whole input once it is complete.
     fn take(&mut self, leg: LegId, key: DtmfDigit, meaning: &InCallDtmfMode, now: Instant) -> Option<String> {
         let key = key.as_char();
-        // A code counts only after a pause: the keys may be for a menu at the other end.
+        // A code counts only after a pause, since the digits may be meant for a far-end IVR.
         let is_old = |at: Instant| now.saturating_duration_since(at) >= limits::DIALLING_PAUSE;
         if self.leg != leg || self.at.is_none_or(is_old) {
             self.keys.clear();
@@ -71,14 +71,14 @@ impl DigitBuffer {
         is_complete.then(|| std::mem::take(&mut self.keys))
     }
 
-    /// True if the keys so far are the beginning of one of these codes.
+    /// Whether the digits so far are a prefix of one of these codes.
     fn begins(&self, codes: &[String]) -> bool {
         codes.iter().any(|code| code.starts_with(&self.keys))
     }
 }
 
 impl CallState {
-    /// The meaning of the keys that the phone of a leg presses now.
+    /// How DTMF from this leg is currently interpreted.
     fn dials(&self, leg: LegId) -> Option<InCallDtmfMode> {
         let state = self.context.state.read();
         let row = state.calls.get(&self.call)?;
@@ -114,7 +114,6 @@ impl CallState {
         myself.send_after(pause, move || CallMessage::Typed(count));
     }
 
-    /// Says for whom the keys are of which that was not known yet.
     fn settle_keys(&mut self, party: DtmfRecipient) {
         let keys = std::mem::take(&mut self.typed.open);
         if !keys.is_empty() {
@@ -123,8 +122,7 @@ impl CallState {
         }
     }
 
-    /// A pause has followed the key with this number. If that was the last one, the number is
-    /// complete, or the keys are no code.
+    /// Handles the inter-digit timeout. If no digit has followed, the number is complete, or the digits are not a code.
     pub(super) fn inter_digit_timeout(&mut self, count: u32) {
         if self.typed.count != count {
             return;
@@ -132,12 +130,12 @@ impl CallState {
         if self.typed.open.is_empty() {
             self.dial_collected_digits(self.typed.leg);
         } else {
-            // The rest of a code may still follow: what was typed stays.
+            // The rest of a code may still follow, so the buffer is retained.
             self.settle_keys(DtmfRecipient::OtherParty);
         }
     }
 
-    /// Dials the number that a phone has typed so far: after a pause, or because it hangs up.
+    /// Dials the digits collected so far, after a timeout or on hangup.
     pub(super) fn dial_collected_digits(&mut self, leg: LegId) {
         if self.typed.leg != leg || self.typed.keys.is_empty() {
             return;
@@ -152,7 +150,7 @@ impl CallState {
         let digits = match meaning {
             InCallDtmfMode::Codes(_) => keys,
             InCallDtmfMode::Number => self.context.legs.normalize_dialled(leg, keys),
-            // Many press # after the last key.
+            // Many users press # after the last digit.
             InCallDtmfMode::Pin(_) | InCallDtmfMode::AgentPin(_) if keys.is_empty() => return,
             InCallDtmfMode::RoomPins { moderator, .. } if keys == *moderator => {
                 return self.outbox.push(Observation::ModeratorPinTyped { leg });
@@ -183,7 +181,7 @@ mod tests {
 
     use super::*;
 
-    /// Presses these keys, each after so many seconds, and returns what was dialled.
+    /// Sends each digit after its delay in seconds, and returns the completed inputs.
     fn press(typed: &mut DigitBuffer, keys: &[(u64, char)], meaning: &InCallDtmfMode) -> Vec<String> {
         let mut now = typed.at.unwrap_or_else(Instant::now);
         let mut dialled = Vec::new();
@@ -200,7 +198,7 @@ mod tests {
         let code = InCallDtmfMode::Codes(vec!["*2".to_owned(), "*3".to_owned()]);
         let mut typed = DigitBuffer::default();
         assert_eq!(press(&mut typed, &[(0, '*'), (1, '2')], &code), ["*2"]);
-        // Somebody answers the questions of a machine.
+        // The user is navigating a far-end IVR.
         let menu = [(9, '1'), (1, '*'), (0, '2'), (1, '#')];
         assert!(press(&mut typed, &menu, &code).is_empty());
         assert_eq!(press(&mut typed, &[(9, '*'), (0, '3')], &code), ["*3"]);

@@ -54,6 +54,7 @@ impl CallState {
         let is_open = row.secure_dtmf_requester().is_none() && self.observed.legs.contains_key(&step.leg);
         let legs = &self.context.legs;
         match step.digit.filter(|_| is_open) {
+            // These digits stand in for the party's own, so they take the inbound DTMF path.
             Some(digit) if step.is_received => legs.inject_dtmf(step.leg, digit, step.duration_ms),
             Some(digit) => legs.send_dtmf(step.leg, digit, step.duration_ms),
             None => {}

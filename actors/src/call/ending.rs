@@ -1,4 +1,4 @@
-//! Ends of legs that need not wait for a commit, and legs that go on in another call.
+//! Leg teardown that need not wait for a commit, and hand-over of legs that move to another call.
 
 use ractor::ActorRef;
 use strowger_model::call::reconcile::{Audio, LegPhase};
@@ -13,7 +13,7 @@ use super::{CallMessage, CallState};
 use crate::limits;
 
 impl CallState {
-    /// Reports what a caller who hangs up in a queue or IVR was hearing.
+    /// Reports which prompt was playing when a caller hung up in a queue or IVR.
     pub(super) fn report_hangup_prompt(&mut self, leg: LegId, cause: Cause, heard: &Audio) {
         let is_hangup = [Cause::NORMAL.status, Cause::CANCELLED.status].contains(&cause.status);
         let row = self.row.as_ref().filter(|_| is_hangup);
@@ -24,13 +24,12 @@ impl CallState {
         }
     }
 
-    /// One leg of a bridge ended, so nobody is left at the other end: end the other leg without
-    /// waiting for the commit. If it ends soon, both ends are committed together. Exceptions: a
-    /// caller who has not been connected to the agent yet goes on waiting; the peer of a
-    /// dead phone; a caller whose agent has hung up may be asked about the talk; a party that has just been passed
-    /// on; and a party with another call may be connecting the two.
+    /// Ends the peer of an ended bridge leg without waiting for the commit. If it ends quickly, both ends are committed
+    /// together. Exceptions: a caller not yet connected to the agent, who keeps waiting; the peer of a failed phone; a
+    /// caller who gets a post-call survey; a transferee; and the peer of a party with a second call, which may be an
+    /// attended transfer.
     pub(super) fn end_peer_leg(&mut self, gone: LegId, cause: Cause, myself: &ActorRef<CallMessage>) {
-        // It has passed the other party on and hung up at once.
+        // The leg sent a REFER and hung up immediately.
         if self.outbox.has_pending_transfer(gone) {
             return;
         }
@@ -40,27 +39,26 @@ impl CallState {
             let state = self.context.state.read();
             let row = state.calls.get(&self.call);
             let row = row.filter(|row| announced || row.whisper_leg() != Some(gone));
-            // The last one in a conference room stays there.
+            // The last participant of a conference room stays connected.
             let row = row.filter(|row| row.room().is_none());
-            // After a transfer that failed, this party may be rung back.
+            // After a failed transfer, this party may be recalled.
             let row = row.filter(|row| row.transfers.iter().all(|one| one.leg != gone));
             // After a timeout, `apply` decides between a requeue, failure treatment and a BYE.
             let row = row.filter(|_| cause != Cause::SILENCE);
             let row = row.filter(|row| row.leg(gone).is_none_or(|leg| leg.recovery_until.is_none()));
             let row = row.filter(|row| state.survey_after(row, gone, cause).is_none());
-            // The far end may have connected the other party with the one in its other call.
+            // The far end may have transferred the peer to the party in its other call.
             let row = row.filter(|row| !state.is_in_other_call(row, gone));
             let mut peers = row.into_iter().flat_map(|row| row.peers(gone));
             let other = peers.next().map(|leg| leg.id);
-            // Several go on talking with each other.
+            // With several peers, the conference continues.
             other.filter(|_| peers.next().is_none())
         };
         let up = |leg: &LegId| {
             let phase = self.observed.legs.get(leg).map(|seen| seen.phase);
             phase == Some(LegPhase::Up)
         };
-        // Without a lease this node sends nothing. Then the leg is ended after the commit, by the
-        // call's owner.
+        // Without a lease this node cannot signal. The call's owner then ends the leg after the commit.
         let Some(other) = other.filter(up).filter(|_| self.context.legs.can_signal()) else {
             return;
         };
@@ -69,13 +67,13 @@ impl CallState {
         let myself = myself.clone();
         task::spawn(async move {
             tokio::time::sleep(limits::LINGER).await;
-            // The actor may have stopped meanwhile; then there is nothing to do.
+            // The actor may have stopped in the meantime, in which case there is nothing to do.
             let _ = myself.cast(CallMessage::Lingered);
         });
     }
 
-    /// The caller hung up while phones rang: cancel them without waiting for the commit. The
-    /// caller's end is committed before theirs, so that it counts as a missed call for nobody.
+    /// Cancels the ringing legs of a caller who hung up, without waiting for the commit. The caller's end is committed
+    /// before theirs, so that no agent is charged with a missed call.
     pub(super) fn cancel_ringing(&mut self, gone: LegId) {
         let rung: Vec<LegId> = {
             let state = self.context.state.read();
@@ -85,8 +83,7 @@ impl CallState {
             let far = row.into_iter().flat_map(|row| row.legs.iter().skip(1));
             far.map(|leg| leg.id).collect()
         };
-        // Without a lease this node sends nothing. Then the legs are ended after the commit, by the
-        // call's owner.
+        // Without a lease this node cannot signal. The call's owner then ends the legs after the commit.
         if rung.is_empty() || !self.context.legs.can_signal() {
             return;
         }
@@ -106,7 +103,7 @@ impl CallState {
         fresh && !self.observed.legs.contains_key(&leg)
     }
 
-    /// The legs of this actor that have joined another call, and whether this node owns that one.
+    /// This actor's legs that have moved to another call, each with whether this node owns that call.
     pub(super) fn moved_legs(&self, state: &State) -> Vec<(LegId, bool)> {
         let legs = self.observed.legs.keys().filter_map(|leg| {
             let other = state.joined_call(*leg).filter(|other| *other != self.call)?;
@@ -116,7 +113,7 @@ impl CallState {
         legs.collect()
     }
 
-    /// Refuses the transfers for which phones have asked while their legs joined another call.
+    /// Rejects the in-flight REFERs of legs that have moved to another call.
     pub(super) fn reject_transfers(&self) {
         let asked = self.outbox.transfers();
         let asked: Vec<_> = {
@@ -131,8 +128,8 @@ impl CallState {
         }
     }
 
-    /// Gives up the legs that have joined another call: its actor looks after them. If another node
-    /// owns that call, they are dropped here without any message.
+    /// Hands legs that have moved to another call over to its actor. If another node owns that call, they are dropped
+    /// here without signalling.
     pub(super) fn hand_over_legs(&mut self, joined: Vec<(LegId, bool)>) {
         for (leg, stays_here) in joined {
             self.observed.legs.remove(&leg);
@@ -142,8 +139,8 @@ impl CallState {
         }
     }
 
-    /// Ends a call that was committed but never admitted: its caller was refused with 503 while the
-    /// outcome of the commit was unknown. No phone may ring for it.
+    /// Ends a call that was committed but never admitted: its caller got a 503 while the outcome of the commit was
+    /// unknown. No phone may ring for it.
     pub(super) fn end_unadmitted_call(&mut self, row: &CallRow) {
         let incoming = |leg: &&LegRow| leg.role == LegRole::Caller && leg.target.is_none();
         let fresh = row.caller().filter(incoming);
@@ -152,13 +149,13 @@ impl CallState {
             return;
         };
         if !self.observed.legs.contains_key(&caller) {
-            // An earlier actor that failed may have left the leg.
+            // A crashed predecessor of this actor may have left the leg behind.
             self.end(caller, Cause::FAILURE);
             self.report_unstarted_leg(caller, Cause::FAILURE);
         }
     }
 
-    /// Reports the end of a leg that was never begun: no other part will.
+    /// Reports the end of a leg that never started, since no leg event will.
     pub(super) fn report_unstarted_leg(&mut self, leg: LegId, cause: Cause) {
         self.phase(leg, LegPhase::Gone);
         self.outbox.push(Observation::leg_ended(leg, cause));

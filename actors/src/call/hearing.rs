@@ -1,5 +1,5 @@
-//! Legs whose audio begins only now. Until then they could not be connected, so that is done again. And callers who
-//! have proved nothing, or nothing but an address: the row has to say when something has come from them.
+//! Reconnects the audio of legs whose media starts late, and reports first activity from callers who are
+//! unauthenticated or identified only by IP address.
 
 use strowger_model::call::CallRow;
 use strowger_model::call::reconcile::Audio;
@@ -8,25 +8,25 @@ use strowger_model::ids::LegId;
 
 use super::CallState;
 
-/// True if a leg that hears this hears `source` among others.
+/// Whether `audio` is a mix that includes `source`.
 fn has_in_mix(audio: &Audio, source: LegId) -> bool {
     matches!(audio, Audio::Mix(sources) if sources.contains(&source))
 }
 
 impl CallState {
-    /// The audio of a caller's leg may begin only now. Until then it could not be connected with a
-    /// far end, so that is done again for both.
+    /// Resets the audio of a caller's leg and its peers so that it is connected again. The leg may have had no media
+    /// until now.
     pub(super) fn reconnect_audio(&mut self, caller: LegId) {
         for (id, leg) in &mut self.observed.legs {
             let hears = leg.audio == Audio::Bridge(caller) || has_in_mix(&leg.audio, caller);
             if *id == caller || hears {
+                // Only the observed state changes. The next reconcile sees the difference and sets the audio again.
                 leg.audio = Audio::Silence;
             }
         }
     }
 
-    /// Proposes once that something has come from a silent stranger, or the ACK from a caller who is known by an address
-    /// alone.
+    /// Proposes, once, the first activity from a silent guest, or the ACK from a caller identified only by IP address.
     pub(super) fn report_caller_activity(&mut self, row: Option<&CallRow>) {
         let awaited = |row: &CallRow| row.silent_guest_leg().or(row.leg_awaiting_ack());
         let Some(leg) = row.and_then(awaited) else {
@@ -37,7 +37,7 @@ impl CallState {
         }
     }
 
-    /// Proposes the start of playback, if the row waits for that of its abandon message.
+    /// Proposes the start of playback, if the row is waiting for its abandon message to start.
     pub(super) fn report_abandon_message(&mut self, leg: LegId) {
         if self.row_matches(|_, row| row.abandon_wait_start().is_some()) {
             let waited = self.callee_ready_at.map(|at| at.elapsed()).unwrap_or_default();
@@ -46,7 +46,7 @@ impl CallState {
         }
     }
 
-    /// This leg was taken up. A mix that was made before lacks it.
+    /// Rebuilds the mixes that include a resumed leg, since those built earlier lack it.
     pub(super) fn refresh_mixes(&mut self, source: LegId) {
         let legs = self.observed.legs.values_mut();
         for leg in legs.filter(|leg| has_in_mix(&leg.audio, source)) {

@@ -1,8 +1,8 @@
-//! A caller in a menu, flow or mailbox: waits for keys, and commits the answers that they make
-//! ([`DigitCollector`]), or that there is none. Looks up what a flow wants to know, and commits that.
+//! IVR input for menus, flows and mailboxes: collects DTMF ([`DigitCollector`]) and commits the resulting answer or
+//! timeout. Also runs a flow's lookups and commits their results.
 //!
-//! Secret digits are checked here, also those that a party types in a talk. Only the result is committed. The two
-//! hear each other again when that party has stopped typing: the question may have been taken back in the middle.
+//! Secure digits are validated here, including those entered during a bridged call, and only the result is committed.
+//! The parties are re-bridged only once the digits have stopped, since the capture may have been cancelled midway.
 
 use std::time::Duration;
 
@@ -23,50 +23,51 @@ use super::{CallMessage, CallState};
 use crate::limits;
 use crate::ports::{DtmfRecipient, LookupFuture};
 
-/// A prompt that the caller hears.
+/// The prompt being played.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct ActivePrompt {
-    /// The leg whose keys answer it.
+    /// The leg whose DTMF answers it.
     leg: LegId,
-    /// Epoch of the call: another owner plays the prompt again.
+    /// The call's epoch, since a new owner replays the prompt.
     epoch: u32,
-    /// Number of the prompt.
+    /// The prompt's sequence number.
     prompt: u32,
-    /// How long the caller may take to press the first key behind it, ms; 0 if none is expected.
+    /// The first-digit timeout in ms; 0 if no input is expected.
     wait_ms: u64,
-    /// A party of a talk is asked for secret digits, which the other one must not hear.
+    /// A secure DTMF capture in a bridged call, whose digits must not reach the other party.
     is_secret: bool,
 }
 
-/// A caller in a menu or flow, as far as nothing is committed.
+/// The uncommitted input state of a caller in a menu or flow.
 #[derive(Debug, Default)]
 pub(super) struct IvrInputState {
     asked: Option<ActivePrompt>,
     keys: DigitCollector,
-    /// Rises with each prompt, and with each digit of an answer of several: only the pause after the
-    /// last of them ends an answer.
+    /// Incremented per prompt and per digit of a multi-digit answer, so that only the latest timer ends an answer.
     count: u32,
-    /// Digits of the present answer that were counted.
+    /// Digits of the current answer seen so far.
     typed: usize,
-    /// How often digits were committed before their answer was complete, in this call.
+    /// Commits of partial input in this call.
     committed: u32,
-    /// True while that is done for the present answer.
+    /// Whether partial input of the current answer is committed.
     commits: bool,
-    /// The sound that the caller has spoken, and of which two nodes are to have a copy.
+    /// The caller's recording that is being replicated to a second node.
     saves: Option<RecordingId>,
-    /// The leg of a party that has typed secret digits in a talk, and when it pressed the last key.
+    /// The leg that entered secure digits in a bridged call, and the time of its last digit.
     secret: Option<(LegId, Instant)>,
 }
 
 impl IvrInputState {
-    /// Notes which prompt the caller hears now. True if it is another one than before.
+    /// Sets the active prompt. Returns true if a new prompt has started.
     fn hears(&mut self, asked: Option<ActivePrompt>) -> bool {
         if self.asked == asked {
             return false;
         }
         self.asked = asked;
+        // Invalidates the timers and lookups of the previous prompt.
         self.count = self.count.wrapping_add(1);
         self.typed = 0;
+        // Decided once per prompt, so that a failover never restores a number that the limit has cut short.
         self.commits = self.committed < limits::DIGITS_COMMITTED;
         match asked {
             Some(_) => self.keys.next_prompt(),
@@ -77,8 +78,7 @@ impl IvrInputState {
 }
 
 impl CallState {
-    /// Notes which prompt of a menu, flow or mailbox the caller hears by the row, and answers it with keys
-    /// that came early.
+    /// Syncs the active prompt with the row, and answers it with any type-ahead.
     pub(super) fn sync_ivr_prompt(&mut self, row: Option<&CallRow>, myself: &ActorRef<CallMessage>) {
         self.follow_sound(row);
         let asked = row.and_then(|row| {
@@ -100,7 +100,7 @@ impl CallState {
             return self.look_up(tenant, question, myself);
         }
         if let Some(guided) = row.and_then(CallRow::ivr) {
-            // Another node had the call, or this one had it before.
+            // Restore the digits committed under a previous owner or epoch.
             self.prompted.keys.resume(&guided.typed);
         }
         if let Some(expects) = self.expects() {
@@ -114,7 +114,7 @@ impl CallState {
         self.await_answer(answer, question.timeout_ms, myself, std::convert::identity);
     }
 
-    /// Waits for something that is looked up, for so many milliseconds at most. `kept` makes of it what is committed.
+    /// Waits up to `wait_ms` for a lookup. `filter` maps the result to what is committed.
     fn await_answer(
         &self,
         answer: LookupFuture,
@@ -127,26 +127,26 @@ impl CallState {
         task::spawn(async move {
             let answer = tokio::time::timeout(wait, answer).await;
             let answer = kept(answer.unwrap_or(MenuAnswer::Silence));
-            // The call may be over. Then nobody needs the answer.
+            // The call may have ended, in which case the result is not needed.
             let _ = myself.cast(CallMessage::Found(count, answer));
         });
     }
 
-    /// Something was looked up, or not in time. The number says for which step.
+    /// Handles a lookup's result or timeout, unless `sequence` shows that the step has changed.
     pub(super) fn lookup_finished(&mut self, count: u32, answer: MenuAnswer) {
         if self.prompted.count == count {
             self.propose_answer(answer);
         }
     }
 
-    /// A caller has typed secret digits. Nothing of them leaves this node, except to the place that the site names.
+    /// Validates secure digits. They leave this node only for the verification endpoint that the site configures.
     fn check_secret(&mut self, digits: &SecretDigits, myself: &ActorRef<CallMessage>) {
         if let Some((ExpectedInput::Pin(entry), asked)) = self.expects().zip(self.prompted.asked) {
             self.observed.answering = Some(asked.prompt);
             return self.outbox.push(entry.observation(asked.leg, asked.prompt, digits));
         }
         let Some(ExpectedInput::Secret(asked)) = self.expects() else {
-            // The site has changed just now, and does not know the question any more.
+            // The site has just changed and no longer defines this input.
             return self.propose_answer(MenuAnswer::Code { is_right: false });
         };
         let question = match asked.validate(digits) {
@@ -165,14 +165,14 @@ impl CallState {
         }
     }
 
-    /// The leg of a party that types secret digits in a talk, or did so a moment ago.
+    /// The leg that is entering secure digits in a bridged call, or was until a moment ago.
     fn types_secret(&self) -> Option<LegId> {
         let (leg, at) = self.prompted.secret?;
         (at.elapsed() < limits::SECRET_REST).then_some(leg)
     }
 
-    /// Takes in a key that is one of the secret digits of a talk, or follows them without a pause. Nobody else gets
-    /// it. False for any other key.
+    /// Consumes a digit that belongs to a secure capture or follows one without a pause, so that it is not relayed.
+    /// Returns false for any other digit.
     pub(super) fn capture_secure_dtmf(&mut self, leg: LegId, key: DtmfDigit, myself: &ActorRef<CallMessage>) -> bool {
         let asked = self.prompted.asked.filter(|asked| asked.is_secret);
         let is_asked = asked.is_some_and(|asked| asked.leg == leg);
@@ -182,7 +182,7 @@ impl CallState {
         self.prompted.secret = Some((leg, Instant::now()));
         let keys = key.as_char().to_string();
         self.context.legs.route_dtmf(leg, &keys, DtmfRecipient::Exchange);
-        // If no further key has come by then, the two may hear each other.
+        // Re-bridge the parties if no further digit has arrived by then.
         myself.send_after(limits::SECRET_REST, || CallMessage::Look);
         if is_asked {
             self.handle_ivr_dtmf(leg, key, myself);
@@ -190,13 +190,13 @@ impl CallState {
         true
     }
 
-    /// True for an effect that has to wait, because others would hear the rest of secret digits.
+    /// Whether an effect must wait because it would expose the remaining secure digits.
     pub(super) fn is_deferred_by_secure_dtmf(&self, effect: &Effect) -> bool {
         let connects = matches!(effect, Effect::Hear(_, Audio::Bridge(_) | Audio::Mix(_)) | Effect::Record(Some(_)));
         connects && self.types_secret().is_some()
     }
 
-    /// Has this node say when two nodes have what the caller has spoken.
+    /// Requests a notification for when the caller's recording is on two nodes.
     fn follow_sound(&mut self, row: Option<&CallRow>) {
         let saves = row.and_then(|row| Some((row.caller()?.id, row.replicating_recording()?)));
         let recording = saves.map(|(_, spoken)| spoken.recording);
@@ -217,9 +217,10 @@ impl CallState {
         }
     }
 
-    /// The caller has heard all of a prompt, and may think for a while.
+    /// Starts the first-digit timeout once a prompt has played to the end.
     pub(super) fn prompt_finished(&mut self, prompt: u32, myself: &ActorRef<CallMessage>) {
         let asked = self.prompted.asked.filter(|asked| asked.prompt == prompt);
+        // Once input has begun, the inter-digit timer runs instead.
         let Some(asked) = asked.filter(|_| !self.prompted.keys.has_partial_input()) else {
             return;
         };
@@ -232,8 +233,7 @@ impl CallState {
         myself.send_after(wait, move || CallMessage::Unanswered(count));
     }
 
-    /// A pause has followed the key or prompt with this number. If that was the last one, the answer is
-    /// complete, or there is none.
+    /// Handles an input timeout. If the timer is still current, the answer is complete or there is no input.
     pub(super) fn ivr_input_timeout(&mut self, count: u32, myself: &ActorRef<CallMessage>) {
         if self.prompted.count == count
             && let Some(expects) = self.expects()
@@ -243,7 +243,7 @@ impl CallState {
         }
     }
 
-    /// The keys that answer the prompt which this node knows of; `None` if the log is further already.
+    /// The input that the active prompt expects; `None` if the row has already moved past it.
     fn expects(&self) -> Option<ExpectedInput> {
         let asked = self.prompted.asked?;
         let state = self.context.state.read();
@@ -259,12 +259,12 @@ impl CallState {
         }
     }
 
-    /// Takes in an answer, or waits for its next digit. The prompt stops with the first key.
+    /// Submits a complete input, or waits for the next digit. The first digit interrupts the prompt.
     fn take_answer(&mut self, given: Option<CollectedInput>, myself: &ActorRef<CallMessage>) {
         if let Some(given) = given {
             return self.take_given(given, myself);
         }
-        // Other keys do not prolong the pause, or a caller could stay for ever.
+        // Other digits do not restart the timeout, or a caller could stay forever.
         let typed = self.prompted.keys.digit_count();
         if typed > self.prompted.typed {
             self.prompted.typed = typed;
@@ -281,8 +281,8 @@ impl CallState {
         }
     }
 
-    /// Commits the digits so far, so that the caller need not begin again if this node dies. Secret ones stay
-    /// in memory.
+    /// Commits the digits so far, so that the caller need not start over after a failover. Secure digits stay in
+    /// memory.
     fn keep_digits(&mut self) {
         let is_guided = self.row_matches(|_, row| row.ivr().is_some());
         let commits = is_guided && self.prompted.commits;

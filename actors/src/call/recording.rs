@@ -1,4 +1,4 @@
-//! The recording of a call: which far ends are recorded here.
+//! Starts and stops recording a call's legs on this node.
 
 use strowger_model::recording::RecordedLegs;
 
@@ -9,7 +9,7 @@ impl CallState {
         let before = std::mem::replace(&mut self.observed.tape, tape);
         match (&self.observed.tape, before) {
             (Some(tape), before) => {
-                // A conversation may be followed at once by a voicemail.
+                // A call recording may be followed immediately by a voicemail.
                 if let Some(before) = before.filter(|before| before.recording != tape.recording) {
                     self.context.legs.stop_recording(&before);
                 }

@@ -1,4 +1,4 @@
-//! The queue actor's job for its campaigns: predictive pacing and blending. It only proposes; `apply` rechecks everything.
+//! The queue actor's campaign job: predictive pacing and blending. It only proposes; `apply` rechecks everything.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,9 +20,9 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(5);
 const RETRY: Backoff = Backoff::from_millis(400, 10_000);
 /// A command defers a limited number of ineligible tasks. The next one follows after this delay.
 const DEFER_INTERVAL: Duration = Duration::from_millis(50);
-/// So many of them per round, so that other campaigns get their turn.
+/// The maximum number of such commands per round, so that other campaigns get their turn.
 const DEFER_COMMANDS: usize = 10;
-/// A trunk's slot that comes before the next tick is awaited, so that ticks do not lower the call rate.
+/// A trunk slot that opens before the next tick is awaited, so that ticks do not lower the call rate.
 const SLOT_WAIT_MS: u64 = 450;
 
 /// The campaigns that a queue's actor paces or blends, in the order of the site file.
@@ -48,6 +48,7 @@ pub(super) async fn run(
     let pacers = campaigns.into_iter().map(|campaign| Pacer { campaign, last: None, ready: 0 });
     let mut pacers: Vec<Pacer> = pacers.collect();
     loop {
+        // Before the round, so that an entry applied during it still ends the idle wait.
         applied.mark_unchanged();
         let mut is_active = false;
         for pacer in &mut pacers {
@@ -127,13 +128,14 @@ impl Pacer {
                 }
                 Some(_) | None => 0,
             };
+            // Avoids a log entry on every tick while the call list has nothing due.
             if !self.has_due_task(context).await {
                 return;
             }
             match self.propose(context, TaskChange::Pace(plan.clone())).await {
                 Some(Reply::Refused(Rejection::NobodyDue(_))) => sleep(DEFER_INTERVAL).await,
                 Some(Reply::Refused(Rejection::DialHeld(_))) => {}
-                // A plan that started a call never recurs, because it names the call before.
+                // A plan that started a call never recurs, because it references the previous call.
                 Some(_) | None => {
                     self.last = Some((plan, Instant::now(), retries));
                     return;
@@ -142,13 +144,14 @@ impl Pacer {
         }
     }
 
-    /// True if a task is due for anybody, or for a Ready agent who has promised the call.
+    /// Whether a task is due for any agent, or a promised callback for a Ready agent.
     async fn has_due_task(&self, context: &ActorContext) -> bool {
         let (tenant, name) = &self.campaign;
         let lead_due = context.state.read().next_lead_due(tenant, name);
         if lead_due.is_some_and(|due| due <= context.effects.now()) {
             return true;
         }
+        // The empty agent ID finds the tasks that any agent may take, since surplus calls need no Ready agent.
         let mut agents = vec![(tenant.clone(), AgentId::from(""))];
         {
             let state = context.state.read();

@@ -32,7 +32,7 @@ macro_rules! counters {
                 Self([$(tally.$field),*])
             }
 
-            /// A tally whose other fields are zero.
+            /// Expands to [`StatsCounters`], with the other fields zero.
             pub fn tally(self) -> StatsCounters {
                 let [$($field),*] = self.0;
                 StatsCounters { $($field,)* ..StatsCounters::default() }
@@ -127,6 +127,7 @@ impl Window {
     }
 
     fn is_fresh(&self, now: TimeMs) -> bool {
+        // The absolute distance, because cluster time can step back.
         now.distance(self.updated_at) < STALE_MS
     }
 
@@ -153,7 +154,7 @@ impl Window {
 pub struct Windows(Arc<Mutex<BTreeMap<TenantKey<QueueName>, Window>>>);
 
 impl Windows {
-    /// All windows, also stale ones.
+    /// All windows, including stale ones.
     pub fn lock(&self) -> MutexGuard<'_, BTreeMap<TenantKey<QueueName>, Window>> {
         self.0.lock()
     }
@@ -163,7 +164,7 @@ impl Windows {
         self.lock().get(queue).filter(|window| window.is_fresh(now) && now < window.day.end).cloned()
     }
 
-    /// Stores a rebuilt window. Fresh samples outlast midnight.
+    /// Stores a rebuilt window. Fresh samples are retained across midnight.
     pub fn rebuild(
         &self,
         queue: TenantKey<QueueName>,

@@ -1,8 +1,8 @@
-//! Extensions in queues: one of them has a few places there, so that somebody with a stolen password keeps neither
-//! customers waiting nor agents busy.
+//! ACD queries.
 //!
-//! Those who are served by an agent of a queue count as well. A fixed device may be another exchange with many callers
-//! behind it, and has no such bound.
+//! An extension may have only a few calls in queues, including those already connected to an agent, so that a stolen
+//! password cannot be used to delay customers or tie up agents. Fixed devices are exempt, since one may be another PBX
+//! with many callers behind it.
 
 pub mod callback;
 mod dispatch;
@@ -34,7 +34,7 @@ use crate::pbx::station::unknown_agent;
 use crate::tables::acd::SHIFT;
 
 impl State {
-    /// The number that a phone of the house dials to call this caller; `None` if no route leads there.
+    /// The number that an internal phone dials to reach this caller; `None` if there is no route.
     pub fn abandoned_dial_string(&self, row: &AbandonedCallerRow) -> Option<String> {
         match &row.from.extension {
             Some(extension) => Some(extension.to_string()),
@@ -42,12 +42,12 @@ impl State {
         }
     }
 
-    /// The callback that this caller has in the queue.
+    /// This caller's pending callback in the queue.
     pub fn callback_of_abandoned(&self, row: &AbandonedCallerRow) -> Option<CallId> {
         self.callback_of_caller(&row.tenant, &row.queue, &row.from)
     }
 
-    /// Why a caller who gave up cannot be put among the callbacks: the `queue` has none, or no `route` leads there.
+    /// Why an abandoned caller cannot get a callback: the `queue` offers none, or there is no `route`.
     pub fn callback_blocker(&self, row: &AbandonedCallerRow) -> Option<&'static str> {
         let spec = self.queue_spec(&(row.tenant.clone(), row.queue.clone()));
         let Some(rule) = spec.and_then(|spec| spec.treatment.callback.as_ref()) else {
@@ -92,7 +92,7 @@ impl State {
         Ok(())
     }
 
-    /// Where an extension is rung: its bindings, best first, or its fixed contact.
+    /// The targets for ringing an extension: its bindings by q-value, or its static contact.
     pub fn extension_targets(&self, key: &TenantKey<Extension>) -> Vec<LegTarget> {
         let fixed =
             self.site(&key.0).and_then(|site| site.extensions.get(&key.1)).and_then(|spec| spec.contact.clone());
@@ -108,13 +108,13 @@ impl State {
         targets.take(limits::FORKS_PER_CALL).collect()
     }
 
-    /// The rules of the queue from which the caller came.
+    /// The configuration of the queue that the caller entered.
     pub fn rules_of_queue(&self, call: &CallRow) -> Option<&QueueSpec> {
         let visit = call.visit.as_ref()?;
         self.queue_spec(&(call.tenant.clone(), visit.queue.clone()))
     }
 
-    /// The agent who holds the caller of a queue for longer than the queue allows, and since when.
+    /// The agent who has kept a queue caller on hold beyond the queue's limit, and the start of the hold.
     pub fn overdue_hold<'c>(&self, call: &'c CallRow, now: TimeMs) -> Option<(&'c AgentId, TimeMs)> {
         let held = call.agent_hold()?;
         let max_ms = self.rules_of_queue(call)?.hold_max_ms;
@@ -123,8 +123,8 @@ impl State {
         is_late.then_some((held.agent, held.since))
     }
 
-    /// The people of the house who can be heard in a call now by a supervisor at this extension: agents by their
-    /// ids, others by their extensions.
+    /// The internal parties that a supervisor at this extension can currently monitor on a call: agents by id, others
+    /// by extension.
     pub fn monitored_parties(&self, call: &CallRow, at: &Extension) -> BTreeSet<String> {
         let talk = call.in_talk(&CallObserved::default()).into_iter();
         let names = talk.filter_map(|leg| {
@@ -138,7 +138,7 @@ impl State {
         names.collect()
     }
 
-    /// True if an extension has as many calls in queues as it may, `but` for one.
+    /// True if an extension has reached its limit of queue calls, not counting `except`.
     pub(crate) fn is_at_queued_call_limit(&self, key: &TenantKey<Extension>, but: Option<CallId>) -> bool {
         let is_own = |call: &&CallRow| {
             let is_served = call.visit.is_some() && !call.is_over() && Some(call.id) != but;
@@ -149,7 +149,7 @@ impl State {
         !self.is_fixed_device(key) && calls.filter(is_own).count() >= limits::QUEUED_PER_EXTENSION
     }
 
-    /// The same for the party of a call that is led to a queue.
+    /// The same check for the party of a call that is being routed to a queue.
     pub fn exceeds_queued_call_limit(&self, id: CallId) -> bool {
         let call = self.calls.get(&id);
         let party = call.and_then(|call| {
@@ -159,7 +159,7 @@ impl State {
         party.is_some_and(|key| self.is_at_queued_call_limit(&key, Some(id)))
     }
 
-    /// Says what is broken about kept places.
+    /// Reports invariant violations of saved queue positions.
     pub(crate) fn check_saved_positions(&self, broken: &mut Vec<String>) {
         for row in self.places.values() {
             let queue = (row.tenant.clone(), row.queue.clone());
@@ -178,8 +178,7 @@ impl State {
         ShiftRow::first_retained_day(self.retention_now().before(SHIFT.retention_ms(self, None, None)))
     }
 
-    /// The queue whose caller is asked about the talk when this leg of an agent ends with `cause`, and the flow
-    /// with the questions. `None` if no questions follow.
+    /// The queue and flow of the post-call survey that follows when this agent leg ends with `cause`, if any.
     pub fn survey_after(&self, call: &CallRow, leg: LegId, cause: Cause) -> Option<(QueueName, Script)> {
         let has_hung_up = cause.status == Cause::NORMAL.status;
         if call.survey.is_some() || !has_hung_up {

@@ -1,4 +1,4 @@
-//! Circuit breakers: queries of the state.
+//! Circuit breaker queries.
 
 use strowger_model::breaker::dial::{DialHold, HoldCause};
 use strowger_model::breaker::{BreakerRow, CallProvider, OpenBreaker};
@@ -17,7 +17,7 @@ impl State {
         })
     }
 
-    /// The outage of a bot that a campaign's flows lead to, unless a trial call is due.
+    /// The dial hold caused by an outage of a bot in a campaign's flows, unless a trial call is due.
     pub fn bot_hold(&self, site: &Site, content: &ContentSpec) -> Option<DialHold> {
         self.breakers.values().find_map(|row| {
             let open = row.open.as_ref()?;

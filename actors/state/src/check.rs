@@ -1,5 +1,4 @@
-//! The invariants of the state, written once: tests ask after every entry, the running
-//! daemon at intervals.
+//! State invariants, checked after every entry in tests and periodically in the daemon.
 
 use strowger_model::acd::agent::{AgentActivity, AgentState};
 use strowger_model::acd::callback::{CallbackIndex, CallbackState};
@@ -9,7 +8,7 @@ use strowger_model::call::{DesiredLegState, LegRole};
 use crate::State;
 
 impl State {
-    /// Checks the invariants; returns what is broken, in words.
+    /// Returns a description of each violated invariant.
     pub fn check_invariants(&self) -> Vec<String> {
         let mut broken = Vec::new();
         for agent in self.agents.values() {
@@ -44,7 +43,7 @@ impl State {
             if !anchored {
                 broken.push(format!("{} is at an address its owner does not hold", call.id));
             }
-            // A call that a program began may find no phone to ring after a takeover. It ends at its deadline.
+            // An API-originated call may have no phone to ring after a failover. It ends at its deadline.
             let had_caller = call.legs.iter().any(|leg| leg.role == LegRole::Caller);
             let may_be_empty = call.moved && call.stage == Stage::Clearing && !had_caller;
             if call.legs.iter().all(|leg| !leg.is_live()) && !may_be_empty {
@@ -90,7 +89,7 @@ impl State {
         broken
     }
 
-    /// A callback being dialled or offered and the call that does so name each other.
+    /// A callback that is being dialled or offered, and its call, must refer to each other.
     fn check_callbacks(&self, broken: &mut Vec<String>) {
         for row in self.callbacks.values() {
             let (Some(id), Some(agent)) = (row.state.call(), row.state.agent()) else {
@@ -151,12 +150,12 @@ impl State {
         }
     }
 
-    /// An offer and the agent it is made to name each other; several are one choice.
+    /// An offer and its agent must refer to each other, and concurrent offers must belong to one round.
     fn check_offers(&self, broken: &mut Vec<String>) {
         for call in self.calls.values() {
             let Some(visit) = &call.visit else { continue };
-            // Offers of ring-all are one choice and end together; the strategy of the queue
-            // may have changed since.
+            // Ring-all offers share a deadline. Check that rather than the queue's strategy, which may have changed
+            // since.
             let until = visit.offers.first().map(|offer| offer.until);
             if visit.offers.iter().any(|offer| Some(offer.until) != until) {
                 broken.push(format!("{} is offered to several agents", call.id));
@@ -172,7 +171,7 @@ impl State {
                 }
             }
         }
-        // No caller may seek an agent while a suitable one is ready.
+        // No caller may be waiting while an eligible agent is ready.
         for (call, seeker) in self.dispatch.routing_requests() {
             let pool = match &seeker.search {
                 strowger_model::acd::dispatch::AgentSearch::Pool(pool) => self.dispatch.pool(*pool),
@@ -186,7 +185,7 @@ impl State {
         }
     }
 
-    /// The times of an agent's states add up to the time at work.
+    /// An agent's per-state times must sum to the logged-in time.
     fn check_times(&self, broken: &mut Vec<String>) {
         let now = self.meta.now;
         for agent in self.agents.values() {

@@ -1,13 +1,11 @@
-//! Comparing the hash of the state between the nodes, through the log.
+//! Divergence detection: nodes compare state hashes through the log.
 //!
-//! The leader asks from time to time; every node notes the hash its own copy had just before the
-//! entry that asked, and reports it in an entry of its own. The hash that most nodes report is
-//! right. A node that reported another one is marked: it fences itself off, and no later
-//! incarnation of it comes up until it has been repaired or replaced.
+//! The leader periodically proposes a comparison. Each node records its replica's hash just before that entry, and
+//! reports it in an entry of its own. The majority hash wins. A node that reported another is marked as diverged: it
+//! fences itself, and no later incarnation comes up until it has been repaired or replaced.
 //!
-//! The reports come from the log, and every node judges them alike, so a node whose copy is wrong
-//! changes nothing for the others. Only the hash that a node notes of its own copy may differ, and
-//! that is the point.
+//! Reports go through the log and every node evaluates them identically, so a corrupt replica cannot affect the others.
+//! Only the locally recorded hash may differ, by design.
 
 use std::collections::BTreeMap;
 
@@ -19,14 +17,13 @@ use strowger_model::time::TimeMs;
 
 use crate::{State, Wake};
 
-/// The comparison made last, or under way.
+/// The latest comparison, which may be in progress.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CompareRow {
-    /// Index of the entry that asked; 0 before the first.
+    /// The index of the entry that started it; 0 before the first comparison.
     pub index: u64,
-    /// When it asked.
     pub at: TimeMs,
-    /// Hash of this copy before that entry.
+    /// This replica's hash before that entry.
     pub hash: [u8; 16],
     /// The hashes that the nodes reported.
     pub told: BTreeMap<NodeId, [u8; 16]>,
@@ -37,7 +34,7 @@ pub struct CompareRow {
 }
 
 impl State {
-    /// Asks every node for its hash.
+    /// Starts a comparison, for which every node reports its hash.
     pub fn start_hash_comparison(&mut self) -> Reply {
         self.compare = CompareRow {
             index: self.meta.index,
@@ -51,7 +48,7 @@ impl State {
         Reply::Done
     }
 
-    /// Takes in the hash that a node reports of its copy, and judges.
+    /// Records a node's reported hash and evaluates the comparison.
     pub fn record_hash(&mut self, node: NodeId, incarnation: u64, index: u64, hash: [u8; 16]) -> Reply {
         let known = self.nodes.get(&node);
         // If only this node has quarantined a peer's `NodeUp`, it needs that peer's report to find out.
@@ -69,7 +66,7 @@ impl State {
         Reply::Done
     }
 
-    /// Withdraws the verdict on a node's old copy, and the hash that led to it.
+    /// Clears a node's divergence mark, and the report that caused it.
     pub fn node_repair(&mut self, node: NodeId) -> Reply {
         if self.diverged_at(node).is_some()
             && let Some(row) = self.nodes.get_mut(&node)
@@ -81,7 +78,7 @@ impl State {
         Reply::Done
     }
 
-    /// Marks every node whose hash is not that of most nodes.
+    /// Marks every node whose hash differs from the majority's.
     fn judge(&mut self) {
         let sound = self.nodes.values().filter(|row| row.diverged.is_none());
         let all = sound.count();
@@ -114,7 +111,7 @@ impl State {
         }
     }
 
-    /// The comparison in which this node's copy was found wrong, by the index of its entry.
+    /// The index of the comparison that found this node diverged.
     pub fn diverged_at(&self, node: NodeId) -> Option<u64> {
         self.nodes.get(&node).and_then(|row| row.diverged)
     }

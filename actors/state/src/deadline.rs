@@ -1,6 +1,5 @@
-//! Deadlines of the replicated state, in an ordered table. The leader proposes a tick when the
-//! first is due, and apply expires it. Firing late or twice is harmless: each checks the row it is
-//! about.
+//! Deadlines of the replicated state, in an ordered table. The leader proposes a tick when the earliest is due, and
+//! `apply` expires it. Firing late or twice is harmless, because each handler rechecks its row.
 
 use strowger_model::deadline::Deadline;
 use strowger_model::limits;
@@ -9,8 +8,8 @@ use strowger_model::time::TimeMs;
 use crate::State;
 
 impl State {
-    /// When the leader is to propose the next tick: when something is due, or a little later if
-    /// that concerns only calls that are over.
+    /// When the leader should propose the next tick: at the earliest deadline, or slightly later if only stale ones are
+    /// due.
     pub fn next_tick(&self) -> Option<TimeMs> {
         let mut late: Option<TimeMs> = None;
         for (due, deadline) in &self.deadlines {
@@ -25,7 +24,7 @@ impl State {
         late
     }
 
-    /// True for a deadline of a call that is over.
+    /// True for a deadline of a call that has ended.
     pub fn is_stale_deadline(&self, deadline: &Deadline) -> bool {
         match deadline {
             Deadline::Call(call) | Deadline::Clearing(call) | Deadline::Wait(call) => !self.calls.contains_key(call),
@@ -63,7 +62,7 @@ impl State {
         }
     }
 
-    /// Sets a deadline. The same one may stand several times at different times.
+    /// Sets a deadline. The same deadline may be set for several due times.
     pub fn set_deadline(&mut self, due: TimeMs, deadline: Deadline) {
         if self.deadlines.insert((due, deadline.clone())) {
             self.batch.deadlines.push((due, deadline, true));

@@ -1,4 +1,4 @@
-//! Fax: queries of the state.
+//! Fax queries.
 
 use strowger_model::call::{CallRow, Caller};
 use strowger_model::conversation::ConversationParty;
@@ -23,7 +23,7 @@ impl State {
         self.fax_line(tenant, &line).is_some_and(|spec| spec.t38)
     }
 
-    /// The sender of an inbound fax. A guest's number is only a claim, and a withheld one is not stored.
+    /// The sender of an inbound fax. A guest's number is unverified, and a withheld one is not stored.
     pub fn fax_sender(&self, call: &CallRow) -> ConversationParty {
         let caller = self.served_party(call);
         let claimed = if caller.hidden { String::new() } else { caller.number.clone() };

@@ -1,12 +1,11 @@
-//! The indexes that derive from live calls.
+//! Indexes derived from live calls.
 
 use strowger_model::call::CallRow;
 
 use crate::State;
 
 impl State {
-    /// Says which indexes of calls and agents a restart would change. A node that has restarted would then decide
-    /// otherwise than the others.
+    /// Reports call and agent indexes that differ from a rebuild, which would make a restarted node diverge.
     pub(crate) fn check_indexes(&self, broken: &mut Vec<String>) {
         let anew = self.indexes();
         for (is_equal, what) in [
@@ -25,7 +24,7 @@ impl State {
         }
     }
 
-    /// A state without rows that has the indexes of this one's calls and agents.
+    /// Rebuilds the call and agent indexes in an otherwise empty state.
     pub fn indexes(&self) -> Self {
         let mut anew = Self::default();
         for call in self.calls.values() {

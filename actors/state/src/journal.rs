@@ -4,7 +4,7 @@
 
 use std::collections::VecDeque;
 
-/// Several seconds of a busy centre. A reader that falls further behind scans the table.
+/// Enough for several seconds in a busy contact centre. A reader that falls further behind scans the table.
 const CAPACITY: usize = 4_096;
 
 /// The latest changed keys, oldest first, with duplicates.

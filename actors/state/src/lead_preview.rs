@@ -16,7 +16,7 @@ const INDEX_GAP: u64 = 1 << 32;
 /// `None` is a deletion.
 type Writes = BTreeMap<(Table, Vec<u8>), Option<Vec<u8>>>;
 
-/// The rule that imports leads. The composition root supplies it, because the engine lies above this crate.
+/// The lead import function. The composition root supplies it, because the engine depends on this crate.
 pub type ImportLeads = fn(&mut State, &mut dyn Rows, &TenantId, LeadBatch) -> Result<LeadsImported, Rejection>;
 
 /// A sequence of imports that stores nothing.

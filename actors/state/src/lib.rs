@@ -1,9 +1,8 @@
-//! The replicated state: its tables, held in memory and written through to rows, and the queries that the rest of a
-//! node may ask. Only `strowger-engine` changes it.
+//! The replicated state: in-memory tables that are written through to storage, and the queries on them. Only
+//! `strowger-engine` mutates it.
 //!
-//! Invariants, also checked by [`State::check_invariants`]: an agent is offered or talking to exactly the call
-//! that offers or talks to this agent; figures add up; every waiting call is in a queue; every live
-//! call belongs to a node that is up.
+//! Invariants, checked by [`State::check_invariants`]: agents and calls agree on who is offered or connected to whom;
+//! statistics add up; every waiting call is in a queue; every live call is owned by a node that is up.
 
 pub mod acd;
 pub mod breaker;
@@ -101,19 +100,19 @@ pub use self::wake::{NoopWakeSink, Wake, WakeSink};
 use crate::pbx::blf;
 use crate::statistics::count;
 
-/// The replicated state. Fields are read freely; only `apply` changes them.
+/// The replicated state. Fields may be read freely; only `apply` mutates them.
 ///
-/// To add a kind of row, declare it in [`crate::tables`] and give it a table here. The compiler then asks
-/// for its place in `tables`.
+/// To add a row type, declare it in [`crate::tables`] and add a table here. The compiler then requires an entry in
+/// `tables`.
 #[derive(Debug, Default)]
 pub struct State {
-    /// Values that exist once.
+    /// Singleton values.
     pub meta: MetaRow,
-    /// The comparison of hashes made last.
+    /// The latest state hash comparison.
     pub compare: compare::CompareRow,
     pub nodes: RowTable<NodeRow>,
     pub addresses: RowTable<AddressRow>,
-    /// Sites in force by tenant.
+    /// The active site of each tenant.
     pub sites: RowTable<Arc<SiteRow>>,
     /// Registrations that have bindings.
     pub registrations: RowTable<RegistrationRow>,
@@ -126,9 +125,9 @@ pub struct State {
     pub accounts: RowTable<AccountRow>,
     /// The parts of concatenated inbound SMS.
     pub sms_parts: RowTable<SmsPartsRow>,
-    /// Live figures of queues and agents.
+    /// Live statistics of queues and agents.
     pub figures: RowTable<StatsRow>,
-    /// Counts of this entry by quarters of an hour.
+    /// The current entry's counts, by 15-minute interval.
     pub intervals: count::Intervals,
     pub trunks: RowTable<TrunkRow>,
     /// Circuit breakers of trunks and bots.
@@ -136,30 +135,29 @@ pub struct State {
     /// Voicemail PINs that were set by phone.
     pub voicemail_pins: RowTable<strowger_model::voicemail::pin::VoicemailPinRow>,
     pub usage: RowTable<UsageRow>,
-    /// Calls, minutes and money that were spent on calls outside, for those who have limits.
+    /// Outbound calls, minutes and cost, for parties that have limits.
     pub spending: RowTable<SpendingRow>,
-    /// Bills of live legs over trunks, for which somebody with limits pays.
+    /// Running charges of live trunk legs whose payer has limits.
     pub bills: RowTable<BillRow>,
-    /// Sources that are held back.
+    /// Banned sources.
     pub bans: RowTable<BanRow>,
-    /// Phones that do not answer.
     pub failing: RowTable<UnreachablePhoneRow>,
     pub hours: RowTable<HoursRow>,
-    /// Orphaned legs: legs of lost calls whose far ends are still to be told.
+    /// Legs of lost calls whose far ends have yet to be hung up.
     pub orphaned_legs: RowTable<OrphanedLegRow>,
-    /// Places kept for callers who left.
+    /// Queue positions saved for callers who hung up.
     pub places: RowTable<SavedPositionRow>,
-    /// Callbacks that stand, by the call that took each.
+    /// Pending callbacks, by the call that requested each.
     pub callbacks: RowTable<CallbackRow>,
-    /// Callers who gave up and were not reached since, by the first call in which they did.
+    /// Abandoned callers who have not been reached since, by their first abandoned call.
     pub unreached: RowTable<AbandonedCallerRow>,
     /// Access tokens that were not revoked.
     pub tokens: RowTable<TokenRow>,
     /// Users, by name.
     pub users: RowTable<UserRow>,
-    /// Phones that get their settings from the exchange.
+    /// Auto-provisioned phones.
     pub phones: RowTable<PhoneRow>,
-    /// Forwards and do not disturb, for extensions that have set some.
+    /// Call forwarding and DND, for extensions that have set them.
     pub forwarding: RowTable<ForwardingRow>,
     pub blocklist: RowTable<BlockRow>,
     /// Active outage notices.
@@ -169,9 +167,9 @@ pub struct State {
     pub canaries: RowTable<CanaryRow>,
     /// Received faxes that wait to be e-mailed.
     pub fax_mail: RowTable<FaxMailRow>,
-    /// Phones that are told what an extension does.
+    /// Phones' subscriptions to extension state, such as BLF.
     pub subscriptions: RowTable<SubscriptionRow>,
-    /// Messages in mailboxes.
+    /// Voicemail messages and greetings.
     pub messages: RowTable<VoicemailRow>,
     /// Campaigns that have tasks, or have had some.
     pub campaigns: RowTable<CampaignRow>,
@@ -179,7 +177,7 @@ pub struct State {
     pub progress: RowTable<JobCursor>,
     /// Open and overdue cases, for each kind that has some.
     pub case_sums: RowTable<CaseSumRow>,
-    /// People who are being erased, or whom a node has not confirmed yet.
+    /// Erasures that are in progress, or not yet confirmed by every node.
     pub erasures: RowTable<ErasureRow>,
     /// Rows of removed site objects, retained for a rollback.
     pub removed: RowTable<RemovedRow>,
@@ -194,42 +192,42 @@ pub struct State {
     /// Commands and deadlines that panicked, by kind.
     pub quarantine: RowTable<QuarantineRow>,
     pub deadlines: BTreeSet<(TimeMs, Deadline)>,
-    /// Calls each extension's phone is in. Derived from `calls`.
+    /// The calls of each extension. Derived from `calls`.
     pub occupied: BTreeMap<TenantKey<Extension>, BTreeSet<CallId>>,
     /// Subscriptions to each extension. Derived from `subscriptions`.
     pub watched: blf::WatcherIndex,
     /// Derived from `callbacks`.
     pub callback_index: CallbackIndex,
-    /// When the first of the hours are to be looked at. Derived from `hours`.
+    /// When opening hours next need to be evaluated. Derived from `hours`.
     pub hours_due: Option<TimeMs>,
-    /// Waiting calls by place. Derived from `calls`.
+    /// Each queue's waiting calls, by arrival order. Derived from `calls`.
     pub waiting: BTreeMap<TenantKey<QueueName>, BTreeMap<u64, CallId>>,
-    /// The same calls in the order of service. Derived from `calls`.
+    /// The same calls in service order. Derived from `calls`.
     pub lines: BTreeMap<TenantKey<QueueName>, WaitingLine>,
     /// Legs that hold a channel of each trunk. Derived from `calls` and `orphaned_legs`.
     pub channels: BTreeMap<TenantKey<TrunkName>, BTreeSet<LegId>>,
-    /// Calls each extension has over trunks. Derived from `calls`.
+    /// The trunk calls of each extension. Derived from `calls`.
     pub outward: BTreeMap<TenantKey<Extension>, BTreeSet<CallId>>,
     /// Live emergency calls. Derived from `calls`.
     pub emergencies: BTreeSet<CallId>,
-    /// Those of them that have to be dialled. Derived from `calls`.
+    /// Emergency calls that have yet to be dialled. Derived from `calls`.
     pub undialled: BTreeSet<CallId>,
     /// Live calls that have moved to another node or address. Derived from `calls`.
     pub moved: BTreeSet<CallId>,
-    /// Live legs that have joined another call than the one they began in. Derived from `calls`.
+    /// Live legs that have moved from their original call to another. Derived from `calls`.
     pub joined: BTreeMap<LegId, CallId>,
-    /// Agents by the extension they work at. Derived from `agents`.
+    /// Agents by the extension they are logged in at. Derived from `agents`.
     pub stations: BTreeMap<TenantKey<Extension>, BTreeSet<AgentId>>,
     /// Which agents could serve which callers. Derived from `sites`, `agents`, `calls`,
     /// `registrations`.
     pub dispatch: Dispatch,
     /// Derived from `conversations` and the same rows.
     pub conversation_index: ConversationIndex,
-    /// How far old call records are deleted.
+    /// The progress of CDR pruning.
     pub pruned: crate::operations::PruneCursors,
     /// Everything that the entry being applied has touched.
     pub batch: store::Batch,
-    /// The steps that it skips after a panic.
+    /// The steps that the entry skips after a panic.
     pub isolation: isolation::Isolation,
 }
 
@@ -237,7 +235,7 @@ impl State {
     /// Every table, in the order in which changes are written. The hash of the state depends on
     /// this order.
     pub fn tables(&mut self) -> [&mut dyn StoredTable; 46] {
-        // Every field is named here, so that none can be forgotten.
+        // Exhaustive, so that a new field cannot be forgotten.
         let Self {
             nodes,
             addresses,
@@ -285,7 +283,7 @@ impl State {
             quarantine,
             job_queues,
             lead_lists,
-            // Stored in other ways.
+            // Persisted separately.
             meta: _,
             compare: _,
             deadlines: _,
@@ -359,8 +357,8 @@ impl State {
         ]
     }
 
-    /// The tenant a SIP domain belongs to. The domain may be the one that the tenant had first, a service
-    /// address or the public address.
+    /// The tenant of a SIP domain, which may also be the tenant's original domain, a service address or the public
+    /// address.
     pub fn tenant_of(&self, domain: &str) -> Option<&Arc<SiteRow>> {
         let named = self.sites.values().find(|row| {
             let own = [row.site.domain.as_str(), row.site.realm()];
@@ -377,19 +375,18 @@ impl State {
         })
     }
 
-    /// True once this feature level is in force. Until then `apply` must write exactly what the
-    /// previous release writes.
+    /// True once this feature level is active. Until then `apply` must write exactly what the previous release writes.
     pub fn has_level(&self, level: u32) -> bool {
         self.meta.feature_level >= level
     }
 
-    /// The date as far as running time or an operator has proven it. Nothing is deleted by any other time.
+    /// The time as confirmed by elapsed running time or by an operator. Retention uses no other clock.
     pub fn retention_now(&self) -> TimeMs {
         let clock = &self.meta.clock;
         self.meta.now.before(clock.lag_ms).before(clock.unconfirmed_ms)
     }
 
-    /// The proven age of a row dated `at`, in ms. `id` is given if it was minted at that time.
+    /// The confirmed age of a row dated `at`, in ms. `id` is given if it was minted at that time.
     pub fn retention_age(&self, id: Option<u64>, at: TimeMs) -> u64 {
         self.retention_now().since(self.meta.clock.written_at(id, at))
     }
@@ -410,7 +407,7 @@ impl State {
         self.site(tenant).ok_or_else(|| Rejection::NotFound(format!("tenant {tenant}")))
     }
 
-    /// The sites of all tenants, for use after the borrow of the state has ended.
+    /// The sites of all tenants, cloned so that they outlive the borrow of the state.
     pub fn all_sites(&self) -> Vec<Arc<Site>> {
         let rows = self.sites.values();
         rows.map(|row| Arc::clone(&row.site)).collect()
@@ -426,7 +423,7 @@ impl State {
         self.addresses.get(&address).and_then(|row| row.holder)
     }
 
-    /// The service addresses that a node holds, then its `own` address.
+    /// The service addresses that a node holds, followed by its node address.
     pub fn listen_addresses(&self, node: NodeId, own: IpAddr) -> impl Iterator<Item = IpAddr> {
         let rows = self.addresses.values();
         let held = rows.filter(move |row| row.holder == Some(node));
@@ -439,15 +436,15 @@ impl State {
         self.deadlines.first().map(|(due, _)| *due)
     }
 
-    /// Calls that wait in a queue, by arrival.
+    /// The calls waiting in a queue, in arrival order.
     pub fn waiting_calls(&self, queue: &TenantKey<QueueName>) -> impl Iterator<Item = &CallRow> {
         let places = self.waiting.get(queue).into_iter().flat_map(BTreeMap::values);
         let calls = places.filter_map(|call| self.calls.get(call));
         calls.filter(|call| call.is_waiting())
     }
 
-    /// Number of calls that have a place in a queue: those that wait, and those whose agent has
-    /// answered and still hears the announcement about the caller.
+    /// The number of calls that hold a queue position: waiting calls, and those whose agent has answered but is still
+    /// hearing the whisper announcement.
     pub fn waiting_count(&self, queue: &TenantKey<QueueName>) -> u64 {
         let count = self.waiting.get(queue).map_or(0, BTreeMap::len);
         u64::try_from(count).unwrap_or(u64::MAX)
@@ -457,12 +454,12 @@ impl State {
         self.calls.values().filter(move |call| call.owner == node)
     }
 
-    /// Live calls that have moved to another node or address. There are none before a node dies or is drained.
+    /// Live calls that have moved to another node or address. Empty until a node fails or is drained.
     pub fn moved_calls(&self) -> impl Iterator<Item = &CallRow> {
         self.moved.iter().filter_map(|call| self.calls.get(call))
     }
 
-    /// True when a leg to this extension has somewhere to go.
+    /// True if the extension has a live binding or a static contact.
     pub fn is_reachable(&self, extension: &TenantKey<Extension>) -> bool {
         let now = self.meta.now;
         let registered = self.registrations.get(extension);

@@ -1,4 +1,4 @@
-//! Operations: queries of the state.
+//! Operations queries.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,7 +13,7 @@ use strowger_model::time::TimeMs;
 use crate::State;
 
 impl State {
-    /// False if the receiver has left the site, or now serves another client.
+    /// False if the receiver was removed from the site, or now serves another client.
     pub fn can_resend(&self, row: &DeadLetterRow) -> bool {
         self.site(&row.tenant).is_some_and(|site| match &row.delivery {
             Delivery::Event { webhook, client, .. } => {
@@ -50,8 +50,8 @@ impl State {
     }
 }
 
-/// The last deleted keys. They save reading over tombstones and change no result, so they differ between nodes and are
-/// not shown with the state.
+/// The last deleted keys. They only avoid rescanning tombstones and affect no result, so they may differ between nodes
+/// and are omitted from debug output.
 #[derive(Default)]
 pub struct PruneCursors {
     pub tables: BTreeMap<Table, Vec<u8>>,

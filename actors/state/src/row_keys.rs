@@ -1,4 +1,4 @@
-//! The stored form of the keys of rows in memory.
+//! The on-disk encoding of in-memory rows' keys.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use strowger_model::voicemail::mailbox::VoicemailKey;
 use crate::State;
 use crate::table::{RowKey, RowTable, StateRow};
 
-/// The site in force. Earlier versions stay on disk.
+/// The active site. Earlier versions stay on disk.
 impl StateRow for Arc<SiteRow> {
     type Key = TenantId;
     const TABLE: Table = Table::Site;
@@ -46,7 +46,7 @@ impl StateRow for Arc<SiteRow> {
     }
 }
 
-/// Declares keys: the type, and its bytes on disk.
+/// Implements `RowKey` for each type, given its on-disk encoding.
 macro_rules! keys {
     ($($key:ty: |$one:ident| $bytes:expr;)*) => { $(
         impl RowKey for $key {

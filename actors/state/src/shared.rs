@@ -27,7 +27,7 @@ impl SharedState {
         Self { is_checked: cfg!(debug_assertions), ..Self::default() }
     }
 
-    /// Reads the state. Hold it briefly: `apply` waits for it.
+    /// Takes the read lock. Hold it briefly: it blocks `apply`.
     #[track_caller]
     pub fn read(&self) -> StateGuard<'_> {
         let is_nested = self.is_checked && IS_READING.replace(true);

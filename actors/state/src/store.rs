@@ -1,8 +1,7 @@
-//! Rows of the replicated state: those that an entry touched are encoded and written at its end,
-//! and all are read back at start and after a snapshot.
+//! Persistence of the replicated state. The rows that an entry touches are encoded and written at its end; all rows are
+//! loaded at startup and after a snapshot.
 //!
-//! A value that cannot be read is a broken invariant of this program or of its disk,
-//! never input from outside.
+//! An unreadable value indicates a bug or disk corruption, never bad external input.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,16 +35,16 @@ use crate::{State, Wake, tables};
 /// An outbound fax call, with the reason if it was not answered.
 pub type FaxEnd = (CallId, FaxAttempt, Option<(Disposition, Cause)>);
 
-/// Everything that one entry has done, beside the changes that the tables note themselves.
+/// The pending effects of one log entry, other than the row changes that tables track themselves.
 #[derive(Debug, Default)]
 pub struct Batch {
     pub minted: u16,
     /// Nothing is stored, so explanations need not name agents.
     pub is_dry_run: bool,
-    /// Agents whose state shown may have changed with the command being applied.
+    /// Agents whose displayed state the current command may have changed.
     pub noted: BTreeSet<TenantKey<AgentId>>,
     pub deadlines: Vec<(TimeMs, Deadline, bool)>,
-    /// Sealed secrets to keep, or to delete.
+    /// Sealed secrets to store, or to delete if `None`.
     pub secrets: Vec<(TenantKey<Extension>, Option<Vec<u8>>)>,
     pub cdrs: Vec<CdrRow>,
     pub agent_spans: Vec<AgentSpanRow>,
@@ -53,17 +52,17 @@ pub struct Batch {
     pub closed_calls: Vec<CallRow>,
     /// The headers of AMI user events, for the machine's observer.
     pub user_events: Vec<Vec<(String, String)>>,
-    /// Recordings that begin, or whose calls end.
+    /// Recordings that have started, or whose calls have ended.
     pub recordings: Vec<RecordingRow>,
-    /// Recordings that a caller has refused.
+    /// Recordings to delete, for example after a caller opts out.
     pub unrecorded: Vec<RecordingId>,
     /// Training calls that have ended.
     pub training: Vec<strowger_model::training::TrainingRow>,
-    /// Records whose contact is on the customer's timeline.
+    /// How many of `cdrs` have been added to customer timelines.
     pub recorded: usize,
-    /// Callers who have come to a queue, or were answered there.
+    /// Calls that have entered a queue, or were answered in it.
     pub contacts: Vec<QueueContact>,
-    /// Everything written so far by commands that write rows at once.
+    /// Running hash of the rows that commands have written directly.
     pub written: blake3::Hasher,
     pub explanations: Vec<RoutingExplanation>,
     pub conversations: conversation::index::PendingConversationWork,
@@ -72,60 +71,60 @@ pub struct Batch {
     /// Outbound fax calls that have ended.
     pub fax_ends: Vec<FaxEnd>,
     pub events: Vec<EventRow>,
-    /// The call that was last sent to a menu or flow, and how often in a row.
+    /// The call last routed to an IVR menu or flow, and how many times in a row.
     pub guided: (CallId, u32),
     pub compare: bool,
     pub prune: bool,
     /// Undelivered jobs whose content this sweep deletes.
     pub expired_jobs: Vec<(QueueId, Job)>,
     pub wakes: Vec<Wake>,
-    /// The name of the person or program whose command is being applied, if it is one's.
+    /// The user or API client that issued the current command, if any.
     pub author: Option<String>,
-    /// The role of that token.
+    /// The author's role.
     pub role: Option<Role>,
     /// The author's token or session; `None` for the admin token.
     pub token: Option<strowger_model::ids::TokenId>,
-    /// Entries of the audit trail with their keys, beside those of commands.
+    /// Audit log entries with their keys, in addition to those of commands.
     pub audits: Vec<(u64, AuditRow)>,
-    /// The command goes on with what an earlier one has begun, which is in the audit trail already.
+    /// The command continues an earlier one that is already in the audit log.
     pub is_continued: bool,
-    /// Written about calls whose records are there, or will be at the end of the command.
+    /// Summary entries for calls whose CDRs exist, or will by the end of the command.
     pub written_later: Vec<(CallId, SummaryEntry)>,
-    /// Wrap-ups that are over, of calls whose records are there, or will be at the end of the command.
+    /// Finished wrap-ups of calls whose CDRs exist, or will by the end of the command.
     pub wrapped: Vec<(CallId, CountedFact)>,
-    /// Calls whose customers stay in a company's own system.
+    /// Calls that need an external CRM lookup or write-back.
     pub own_crm: PendingCrmCalls,
     /// Contacts to sample, and reviews to open.
     pub reviews: quality::review::ReviewIntake,
-    /// Customers whom flows have named for calls.
+    /// Customers identified by IVR flows.
     pub identified: Vec<(CallId, CustomerId)>,
-    /// Cases that the command being applied has to look at.
+    /// Cases that the current command has to process.
     pub cases: PendingCaseWork,
     pub case_actions: crate::crm::TriggeredActions,
-    /// Talks whose required customer fields the command being applied has to check.
+    /// Agent calls whose required customer fields the current command has to check.
     pub required_fields: BTreeMap<(TenantKey<AgentId>, CallId), strowger_model::desktop::session::LastTalk>,
-    /// Customers to whom something has happened, and how the numbers of their standings have changed.
+    /// Customers to re-segment, and the changes to segment counts.
     pub touched: DirtyCustomers,
-    /// Waiting calls of which a deadline has passed: those of silent strangers are looked at.
+    /// Queued calls whose deadline has fired, to be checked for silent guests.
     pub silent: Vec<CallId>,
-    /// Customers who were merged, and of whom something still has to go over.
+    /// Merged customers whose data has not been fully moved yet.
     pub merges: BTreeSet<TenantKey<CustomerId>>,
     /// The changes of the import batch being applied, if it is journalled.
     pub imported: Option<Vec<strowger_model::crm::journal::ImportedChange>>,
     /// Undos whose next batch is due.
     pub undos: Vec<TenantKey<strowger_model::ids::ImportRunId>>,
-    /// Calls for which tasks are wanted, or in which customers want no more calls.
+    /// Calls that affect campaigns, such as task requests and opt-outs.
     pub tasks: crate::outbound::PendingTaskCalls,
-    /// Rows of this entry have spoken of somebody who is erased: what they said is to leave the disks.
+    /// This entry changes rows that held an erased person's data, so their old values must be wiped from disk.
     pub erases: bool,
-    /// The person of whom the command being applied has erased the last row.
+    /// The data subject whose last row the current command has erased.
     pub forgotten: Option<DataSubject>,
-    /// What the command being applied has erased.
+    /// Row counts erased by the current command, by table.
     pub erased: BTreeMap<Table, strowger_model::crm::erasure::RowCounts>,
 }
 
-/// Whether this program can read a stored row. Loading skips a row that it cannot read, so a
-/// program that examines stored data has to ask.
+/// Whether this build can decode a stored row. Loading skips unreadable rows, so tools that inspect stored data must
+/// check explicitly.
 pub fn is_readable(table: Table, key: &[u8], value: &[u8]) -> bool {
     tables::declaration(table).is_readable(key, value)
 }
@@ -136,12 +135,12 @@ pub fn truncate_for_audit(mut text: String) -> String {
     text
 }
 
-/// Writes rows, keeps the running hash, and notes the recordings whose rows change.
+/// Writes rows, updates the running hash, and queues wake-ups for changed recordings.
 pub struct Writer<'a> {
     pub rows: &'a mut dyn Rows,
     pub hasher: &'a mut blake3::Hasher,
     pub wakes: &'a mut Vec<Wake>,
-    /// The rows have spoken of somebody who is erased.
+    /// The rows held an erased person's data, so their old values must be wiped from disk.
     pub erases: bool,
 }
 
@@ -170,7 +169,7 @@ impl Writer<'_> {
         }
     }
 
-    /// The row at `key`, what this entry wrote included.
+    /// The row at `key`, including this entry's writes.
     pub fn read<T: DeserializeOwned>(&self, table: Table, key: &[u8]) -> Option<T> {
         read_row(self.rows, table, key)
     }
@@ -240,7 +239,7 @@ impl Writer<'_> {
         self.put(Table::Tombstone, row.name.as_bytes(), &row);
     }
 
-    /// Wakes the nodes if the row of a recording gets another value, or goes: they have its sound.
+    /// Queues a wake-up if a recording's row changes or is deleted, since the nodes hold its audio.
     fn wake(&mut self, table: Table, key: &[u8], value: Option<&[u8]>) {
         if table != Table::Recording || self.rows.get(table, key).as_deref() == value {
             return;
@@ -260,8 +259,7 @@ impl Writer<'_> {
 }
 
 impl State {
-    /// Notes an event of the entry being applied. If it follows from the command of a person or
-    /// program, it names the author.
+    /// Emits an event, with an `author` field if a user or API client issued the command.
     pub fn event(
         &mut self,
         kind: &str,
@@ -284,7 +282,7 @@ impl State {
         });
     }
 
-    /// Writes rows at once, not at the end of the entry.
+    /// A writer that stores rows immediately, instead of at the end of the entry.
     pub fn writer<'a>(&'a mut self, rows: &'a mut dyn Rows) -> Writer<'a> {
         Writer { rows, hasher: &mut self.batch.written, wakes: &mut self.batch.wakes, erases: self.batch.erases }
     }

@@ -1,8 +1,7 @@
-//! The rows of one kind, held in memory. A table notes which of its rows change, and writes them
-//! when the log entry that changed them ends.
+//! In-memory tables. A table tracks its changed rows, and writes them at the end of the log entry.
 //!
-//! Reading works as with the map that a table holds. The only ways to change it are the methods
-//! here, so that no change can be forgotten.
+//! Reads go through `Deref` to the underlying map. Mutation is only possible through the methods here, so no change can
+//! be missed.
 
 use std::collections::btree_map::BTreeMap;
 use std::collections::{BTreeSet, btree_map};
@@ -20,14 +19,14 @@ use crate::State;
 use crate::journal::Journal;
 use crate::store::Writer;
 
-/// A kind of row that the state holds in memory.
+/// A row type that the state holds in memory.
 pub trait StateRow: Serialize + DeserializeOwned + 'static {
     type Key: RowKey;
     const TABLE: Table;
 
     fn key(&self) -> Self::Key;
 
-    /// Its field of the state.
+    /// The `State` field that holds these rows.
     fn table(state: &State) -> &RowTable<Self>;
 
     fn table_mut(state: &mut State) -> &mut RowTable<Self>;
@@ -41,12 +40,12 @@ pub trait RowKey: Clone + Ord + 'static {
     fn bytes(&self) -> Vec<u8>;
 }
 
-/// A part of the state that is stored.
+/// A persisted part of the state.
 pub trait StoredTable {
-    /// Reads all of it.
+    /// Loads all rows.
     fn load(&mut self, rows: &dyn RowsRead);
 
-    /// Writes what has changed since the last time.
+    /// Writes the changes since the last call.
     fn write_changes(&mut self, writer: &mut Writer<'_>);
 
     /// Ends an entry without writing its changes.
@@ -57,18 +56,18 @@ pub struct RowTable<R: StateRow> {
     rows: BTreeMap<R::Key, R>,
     /// Rows to be written or deleted at the end of the entry.
     changed: BTreeSet<R::Key>,
-    /// Rows that have changed since the rules looked at them last.
+    /// Rows changed since the follow-up rules last ran.
     fresh: BTreeSet<R::Key>,
     journal: Journal<R::Key>,
 }
 
 impl<R: StateRow> RowTable<R> {
-    /// The rows written last. Only agents and calls are journalled.
+    /// The most recently written rows. Only agents and calls are journalled.
     pub fn journal(&self) -> &Journal<R::Key> {
         &self.journal
     }
 
-    /// The row with this key, to be changed. It is written even if nothing changes.
+    /// Mutable access to a row, which is written even if it is left unchanged.
     pub fn get_mut(&mut self, key: &R::Key) -> Option<&mut R> {
         let row = self.rows.get_mut(key)?;
         note(&mut self.changed, key);
@@ -76,21 +75,21 @@ impl<R: StateRow> RowTable<R> {
         Some(row)
     }
 
-    /// The row with this key, to note something in it that no rule looks at.
+    /// Like [`Self::get_mut`], but does not trigger follow-up rules.
     pub fn get_mut_quietly(&mut self, key: &R::Key) -> Option<&mut R> {
         let row = self.rows.get_mut(key)?;
         note(&mut self.changed, key);
         Some(row)
     }
 
-    /// The row with this key, to be changed; made by `new` if there is none.
+    /// Like [`Self::get_mut`], but inserts `new()` if the row is missing.
     pub fn get_or_insert_with(&mut self, key: &R::Key, new: impl FnOnce() -> R) -> &mut R {
         note(&mut self.changed, key);
         note(&mut self.fresh, key);
         self.rows.entry(key.clone()).or_insert_with(new)
     }
 
-    /// The rows for which `is_meant` holds, to be changed.
+    /// Mutable access to the rows that match `predicate`.
     pub fn iter_mut_if(&mut self, is_meant: impl Fn(&R) -> bool) -> impl Iterator<Item = &mut R> {
         let Self { rows, changed, fresh, .. } = self;
         let meant = rows.iter_mut().filter(move |(_, row)| is_meant(row));
@@ -101,7 +100,7 @@ impl<R: StateRow> RowTable<R> {
         })
     }
 
-    /// Moves every instant in every row.
+    /// Shifts every timestamp in every row.
     pub fn shift_times(&mut self, shift: TimeShift) {
         for row in self.iter_mut_if(|_| true) {
             *row = shift.row(&*row);
@@ -135,7 +134,7 @@ impl<R: StateRow> RowTable<R> {
         rows.map(|(key, _)| key.clone()).collect()
     }
 
-    /// Replaces a row with one that the rules need not look at, or removes it.
+    /// Replaces a row without triggering follow-up rules, or removes it.
     pub(crate) fn replace_quietly(&mut self, key: &R::Key, new: Option<R>) {
         match (new, self.get_mut_quietly(key)) {
             (Some(new), Some(row)) => *row = new,
@@ -143,12 +142,12 @@ impl<R: StateRow> RowTable<R> {
         }
     }
 
-    /// Lets the rules look at a row that has not changed itself.
+    /// Triggers the follow-up rules for an unchanged row.
     pub fn mark_pending(&mut self, key: &R::Key) {
         note(&mut self.fresh, key);
     }
 
-    /// The rows that the rules have to look at: those that have changed since the last time.
+    /// Takes the keys of the rows changed since the follow-up rules last ran.
     pub fn take_pending(&mut self) -> BTreeSet<R::Key> {
         std::mem::take(&mut self.fresh)
     }

@@ -7,27 +7,27 @@ use strowger_model::operations::event::EventRow;
 
 use crate::State;
 
-/// Something on this node may have work to do. A wake-up may be lost or repeated
-/// without harm: rows say what is desired.
+/// A hint that an actor on this node may have work. It may be lost or repeated without harm, since the rows hold the
+/// desired state.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Wake {
-    /// The row of this call changed or went.
+    /// This call's row was changed or deleted.
     Call(CallId),
     /// Nodes, service addresses or bans changed.
     Cluster,
-    /// A site was put in force.
+    /// A site configuration was applied.
     Site(TenantId),
     /// Events were written.
     Events,
-    /// The first deadline may have changed.
+    /// The earliest deadline may have changed.
     Deadline,
-    /// An extension that phones watch may do something else, or other phones watch it.
+    /// The BLF state or the subscribers of an extension may have changed.
     Watched(TenantId, Extension),
-    /// The row of this recording changed or went.
+    /// This recording's row was changed or deleted.
     Recording(RecordingId),
     /// The file of this attachment was committed, or its row deleted.
     Attachment(strowger_model::ids::AttachmentId),
-    /// A company's own system is to be asked which customer this call is with.
+    /// This call needs a customer lookup in an external CRM.
     Card(CallId),
     /// A conversation, inbox or outbox changed.
     Conversation(WakeTopic),
@@ -37,20 +37,20 @@ pub enum Wake {
     Queue(TenantKey<QueueName>),
     /// The actor of this trunk has exited, or its breaker changed.
     Trunk(TenantKey<TrunkName>),
-    /// The registration of an extension changed that has `qualify_s` or an unresponsive contact.
+    /// The registration changed for an extension with `qualify_s` or an unresponsive contact.
     Phone(TenantKey<Extension>),
     /// Everything may have changed: a snapshot was installed.
     All,
 }
 
-/// Where wake-ups go. Called from the apply thread; must not block.
+/// Receives wake-ups. Called from the apply thread; must not block.
 pub trait WakeSink: Send + 'static {
-    /// Passes wake-ups on, after their rows can be read. Those of a takeover also come earlier, as soon as
-    /// `SharedState` has the rows.
+    /// Delivers wake-ups once their rows are readable. Failover wake-ups are also sent early, as soon as `SharedState`
+    /// has the rows.
     fn wake(&mut self, wakes: Vec<Wake>);
 }
 
-/// The rows that a log entry has changed, as far as CTI clients follow them.
+/// The rows that a log entry has changed, limited to those that CTI clients track.
 pub struct Changes<'s> {
     /// Live calls.
     pub calls: Vec<&'s CallRow>,

@@ -19,7 +19,7 @@ use tokio::sync::{Notify, OwnedMutexGuard, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-/// The restart delay. Its limit is short, because calls wait for some tasks.
+/// The restart delay. Its cap is short, because calls wait for some tasks.
 const BACKOFF: Backoff = Backoff::from_millis(10, 1_000);
 /// A task has recovered after running this long.
 const STABLE: Duration = Duration::from_secs(60);
@@ -154,7 +154,7 @@ pub fn spawn_thread(name: &'static str, work: impl FnMut() + Send + 'static) {
     });
 }
 
-/// Runs work on the blocking pool. Its panic is the caller's, and so reaches the caller's supervisor.
+/// Runs work on the blocking pool. A panic propagates to the caller, and so reaches its supervisor.
 pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     match task::spawn_blocking(work).await {
         Ok(value) => value,

@@ -1,5 +1,5 @@
-//! The actor of a call, between a real state machine and legs played by the test: which
-//! requests the legs get, in which order, and after which commit.
+//! The call actor, against a real state machine and fake legs: which requests the legs get, in which order, and after
+//! which commit.
 
 mod admission;
 mod keys;
@@ -35,11 +35,11 @@ use strowger_state::{SharedState, Wake, WakeSink};
 use tokio::sync::mpsc;
 use told::{KNOWN, Told};
 
-/// Commits at once, except while the test says that there is no majority.
+/// Commits immediately, unless the test simulates a loss of quorum.
 struct Exchange {
     copy: Mutex<(Copy, u64)>,
     cut_off: AtomicBool,
-    /// Proposals refused for want of a majority.
+    /// Proposals refused for lack of quorum.
     refused: AtomicU64,
 }
 
@@ -80,7 +80,7 @@ impl Proposer for Door {
     }
 
     fn retry_proposal(&self, _request: RequestId, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
-        // A command is committed at once here, or not at all.
+        // Outcomes are never unknown here, so a retry is just a new proposal.
         self.propose(command, deadline)
     }
 }
@@ -188,7 +188,7 @@ impl Bench {
         });
     }
 
-    /// A caller in the queue who has heard the greeting; Eve's phone rings.
+    /// A queued caller to whom the greeting is playing, while Eve's phone rings.
     async fn queued(&mut self) -> (CallId, LegId, LegId) {
         self.sign_in("eve");
         let (call, caller) = self.call("4008").await;
@@ -201,7 +201,7 @@ impl Bench {
         (call, caller, far)
     }
 
-    /// A caller who talks to a fixed device.
+    /// A caller bridged to a fixed device.
     async fn bridged(&mut self) -> (CallId, LegId, LegId) {
         let (call, caller) = self.call("1090").await;
         let far = self.far_leg(call);
@@ -216,7 +216,7 @@ impl Bench {
         (call, caller, far)
     }
 
-    /// The node restarts and keeps its calls under a new epoch; the actor of this call is woken.
+    /// Restarts the node, which keeps its calls under a new epoch, and wakes this call's actor.
     fn live_anew(&self, call: CallId) {
         self.begin_life(2);
         self.call_registry.wake(&Wake::Call(call));
@@ -237,7 +237,7 @@ impl Bench {
         assert!(self.call_registry.send_leg_event(call, leg, event), "the call has an actor");
     }
 
-    /// The next requests to the legs, in any order within the list.
+    /// Asserts the next requests to the legs, in any order.
     async fn expect(&mut self, wanted: &[&str]) {
         let mut seen: Vec<String> = Vec::new();
         while seen.len() < wanted.len() {
@@ -261,7 +261,7 @@ impl Bench {
         guard.expect("no test panics while it holds this").1
     }
 
-    /// Waits until the call is over in the log.
+    /// Waits until the call's end is committed.
     async fn over(&self, call: CallId) {
         while self.exchange.state().read().calls.contains_key(&call) {
             tokio::time::sleep(Duration::from_millis(1)).await;
@@ -401,7 +401,7 @@ async fn slow_far_end_does_not_delay_end_of_call() {
     bench.event(call, caller, ended(Cause::NORMAL));
     let wanted = [format!("forget {c}"), format!("end {f} 200")];
     bench.expect(&wanted.each_ref().map(String::as_str)).await;
-    // The caller's end is committed although the far end says nothing.
+    // The caller's end is committed although the far end does not respond.
     while bench.commits() == before {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
@@ -420,7 +420,7 @@ async fn caller_leaving_during_answer_leaves_one_record() {
     bench.expect(&[&format!("invite {f}")]).await;
     bench.event(call, far, answer());
     bench.expect(&[&format!("build_answer {c}")]).await;
-    // The caller leaves while the answer is under way.
+    // The caller cancels while the answer is in progress.
     bench.event(call, caller, ended(Cause::CANCELLED));
     bench.expect(&[&format!("forget {c}"), &format!("end {f} 200")]).await;
     bench.event(call, far, ended(Cause::NORMAL));
@@ -586,7 +586,7 @@ async fn phones_are_cancelled_before_callers_end_is_committed() {
     bench.exchange.cut_off.store(true, Ordering::Release);
     bench.event(call, caller, ended(Cause::NORMAL));
     bench.expect(&[&format!("forget {c}"), &format!("end {f} 200")]).await;
-    // The phone answers at that very moment.
+    // The phone's answer crosses the CANCEL.
     bench.event(call, far, answer());
     bench.exchange.cut_off.store(false, Ordering::Release);
     while bench.exchange.records().is_empty() {
@@ -625,7 +625,7 @@ async fn an_agent_hears_the_announcement_and_then_both_are_bridged() {
         let over = if by_key { LegEvent::Key(key) } else { LegEvent::Played(Audio::Whisper(blob)) };
         bench.event(call, far, over);
         bench.expect(&[&format!("hear {f} bridge"), &format!("hear {c} bridge")]).await;
-        // The bridge has not waited for the commit that says so.
+        // The bridge does not wait for its commit.
         while bench.commits() == before {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
@@ -642,7 +642,7 @@ async fn agent_offered_leaving_caller_is_not_rung_and_is_free() {
     bench.expect(&[&format!("build_answer {c}")]).await;
     bench.event(call, caller, answer());
     bench.expect(&[&format!("answer {c}"), &format!("hear {c} prompt")]).await;
-    // The offer is committed, and the caller leaves before the actor looks at it.
+    // The offer is committed, and the caller hangs up before the actor reconciles.
     bench.sign_in("eve");
     let far = bench.far_leg(call);
     assert_ne!(far, caller);

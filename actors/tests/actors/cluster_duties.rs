@@ -1,4 +1,4 @@
-//! When a leader declares a node down.
+//! The leader's cluster jobs: declaring nodes down and raising the feature level.
 
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,7 +14,7 @@ use strowger_model::ids::NodeId;
 use strowger_model::ports::{EntryMeta, Outcome, Proposal, ProposeFuture, Proposer, RequestId};
 use strowger_model::time::TimeMs;
 
-/// Commits at once.
+/// Commits immediately.
 struct Log(Mutex<(Copy, u64)>);
 
 impl Log {
@@ -54,12 +54,12 @@ impl Proposer for Door {
     }
 
     fn retry_proposal(&self, _request: RequestId, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
-        // A command is committed at once here, or not at all.
+        // Outcomes are never unknown here, so a retry is just a new proposal.
         self.propose(command, deadline)
     }
 }
 
-/// The second incarnation of a leader; for it, all other nodes have surely died.
+/// A leader in its second incarnation, which sees every other node as expired.
 struct Alone {
     over: u64,
     up_to_date: AtomicBool,

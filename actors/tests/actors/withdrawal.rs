@@ -1,5 +1,5 @@
-//! A caller was refused before the outcome of the call's commit was known. Whenever the log
-//! takes the call in later, no phone may ring for it.
+//! Withdrawal of a call whose caller was refused while its commit outcome was unknown. If the call commits later, no
+//! phone may ring for it.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -20,14 +20,14 @@ use strowger_model::ids::{CallId, Extension, NodeId};
 use strowger_model::ports::{EntryMeta, Outcome, Proposal, ProposeFuture, Proposer, RequestId, RowsRead, Table};
 use strowger_state::SharedState;
 
-/// The exchange, and the commands on their way into its log.
+/// The state machine, and the proposals in flight to its log.
 struct Log(Mutex<Written>);
 
 struct Written {
     copy: Copy,
     index: u64,
     sequence: u64,
-    /// No proposer learns the outcome of a command, which may still be written later.
+    /// While `Some`, proposals are buffered here with an unknown outcome, and may commit later.
     late: Option<Vec<Proposal>>,
 }
 
@@ -60,7 +60,7 @@ impl Log {
         self.with(|log| log.copy.state.clone())
     }
 
-    /// The commands on their way are written. From now on proposers learn each outcome at once.
+    /// Commits the in-flight proposals. Later proposals commit immediately.
     fn arrive(&self) -> Vec<Reply> {
         self.with(|log| {
             let late = log.late.take().unwrap_or_default();
@@ -120,11 +120,11 @@ async fn two_proposals_take_no_longer_than_one_may() {
     let commands = CommandClient::new(Arc::new(Unheard));
     let outcome = commands.propose_with_retry(&Command::Tick, ARRIVAL).await;
     assert!(matches!(outcome, Err(CommandError::Unknown(_))), "{outcome:?}");
-    // Timers count whole milliseconds.
+    // Timers have millisecond resolution.
     assert!(begun.elapsed() < ARRIVAL + Duration::from_millis(5));
 }
 
-/// An exchange with a site, and a call from 1001 whose outcome is unknown.
+/// A log with a site, and a call from 1001 whose commit outcome is unknown.
 async fn refused() -> (Arc<Log>, Withdrawal, CallLimiter) {
     let log = Arc::new(Log(Mutex::new(Written { copy: Copy::new(), index: 0, sequence: 0, late: None })));
     let commands = CommandClient::new(Arc::new(Door(Arc::clone(&log))));
@@ -188,7 +188,7 @@ async fn refused() -> (Arc<Log>, Withdrawal, CallLimiter) {
     (log, withdrawal, limiter)
 }
 
-/// The caller's leg has ended, and the phone that was called is not to ring any more.
+/// Asserts that every leg of the call has ended or is being ended.
 fn is_ending(log: &Log, call: Option<CallId>) {
     let state = log.state();
     let state = state.read();

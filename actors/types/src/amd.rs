@@ -2,12 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-/// What the detector listens for.
+/// The phase of detection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AmdPhase {
-    /// Whether a person or a machine has answered.
+    /// Classifies the callee as human or machine.
     Classify,
-    /// The end of a machine's greeting.
+    /// Waits for the end of the machine's greeting.
     AwaitBeep,
 }
 

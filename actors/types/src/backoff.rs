@@ -30,7 +30,7 @@ impl Backoff {
         u64::try_from(self.delay(retries).as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// The delay, shortened by up to a quarter so that clients do not retry in step.
+    /// The delay, shortened by up to a quarter so that clients do not retry in lockstep.
     pub fn jittered(self, retries: u32, random: u32) -> Duration {
         let delay = self.delay(retries);
         delay.saturating_sub(delay / 1_024 * (random % 256))

@@ -1,4 +1,4 @@
-//! The state of a call, in one word.
+//! The externally visible state of a call.
 
 use serde::{Deserialize, Serialize};
 

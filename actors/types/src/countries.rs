@@ -1,43 +1,42 @@
-//! Countries as their people dial: calling codes, prefixes, and how long local numbers are.
+//! National numbering plans: calling codes, prefixes and local number lengths.
 //!
-//! Site files are read with this table, and dialled numbers are written for carriers. Nothing in it
-//! is looked up while a command is applied, so that nodes with another table decide alike.
+//! The table is used to parse site files and to format dialled numbers for carriers. `apply` never reads it, so nodes
+//! with different tables stay deterministic.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Country {
-    /// Its two letters (ISO 3166-1).
+    /// The ISO 3166-1 alpha-2 code.
     pub letters: &'static str,
-    /// Its calling code, such as `49`.
+    /// The country calling code, such as `49`.
     pub code: &'static str,
-    /// The time zone of its capital, as the IANA database names it.
+    /// The IANA time zone of the capital.
     pub zone: &'static str,
-    /// Digits that are dialled before an area code; none where numbers need no prefix.
+    /// The national trunk prefix, dialled before an area code; empty if there is none.
     pub trunk: &'static str,
-    /// Digits that are dialled before a calling code.
+    /// The international call prefix, dialled before a calling code.
     pub abroad: &'static str,
-    /// Digits of numbers that are dialled without any prefix.
+    /// The length of numbers dialled without a prefix.
     pub dialled: LocalNumberLength,
-    /// Beginnings of numbers that are as long as local ones and belong to services: these have no
-    /// area code.
+    /// Prefixes of service numbers, which are as long as local numbers but have no area code.
     pub services: &'static [&'static str],
 }
 
-/// How long the numbers are that people dial without any prefix. Shorter ones belong to services.
+/// The length of numbers dialled without a prefix. Shorter ones are service numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LocalNumberLength {
-    /// Numbers of one's own area, without its code.
+    /// Subscriber numbers, dialled without the area code.
     Local {
-        /// Digits of the shortest usual one.
+        /// The minimum common length.
         shortest: usize,
-        /// Digits of the longest.
+        /// The maximum length.
         longest: usize,
     },
-    /// Whole numbers: the country has no area codes, or they are always dialled.
+    /// National numbers: the country has no area codes, or they are always dialled.
     Whole {
-        /// Digits of the shortest usual one.
+        /// The minimum common length.
         shortest: usize,
-        /// Digits of the longest that may begin like the calling code. In a longer text, that code stands
-        /// before the number.
+        /// The maximum length of a number that may start with the digits of the calling code. A longer one includes the
+        /// calling code.
         longest: usize,
     },
 }
@@ -53,7 +52,7 @@ const fn whole(shortest: usize, longest: usize) -> LocalNumberLength {
 macro_rules! countries {
     ($($letters:literal $code:literal $zone:literal $trunk:literal $abroad:literal
         $dialled:ident($($digits:literal),*) [$($service:literal),*];)*) => {
-        /// By their letters. Where two share a calling code, the larger one comes later.
+        /// Sorted by ISO code. Of two countries that share a calling code, the larger comes last.
         const COUNTRIES: &[Country] = &[$(Country {
             letters: $letters,
             code: $code,
@@ -137,11 +136,10 @@ countries! {
     "ZA" "27" "Africa/Johannesburg" "0" "00" whole(7, 9) [];
 }
 
-/// The country that people mean by its letters or its calling code: `DE`, `49`, `+49` or `0049`.
-/// `None` for one that is not in the table.
+/// Finds a country by ISO code or calling code: `DE`, `49`, `+49` or `0049`.
 pub fn lookup(text: &str) -> Option<&'static Country> {
     let name = text.trim().to_ascii_uppercase();
-    // The letters that people write for Great Britain are not those of the standard.
+    // "UK" is common, but the ISO code is "GB".
     let name = if name == "UK" { "GB" } else { name.as_str() };
     let code = name.strip_prefix('+').unwrap_or(name);
     let code = code.strip_prefix("00").unwrap_or(code);
@@ -153,7 +151,7 @@ pub fn by_code(code: &str) -> Option<&'static Country> {
     COUNTRIES.iter().rev().find(|country| country.code == code)
 }
 
-/// All countries of the table, by their letters.
+/// All countries, sorted by ISO code.
 pub fn all() -> impl Iterator<Item = &'static Country> {
     COUNTRIES.iter()
 }

@@ -1,13 +1,12 @@
-//! Says more about a text that is no TOML than the reader of TOML does: a name that is there twice, and quotes of the
-//! wrong kind.
+//! Improves the TOML parser's error messages for duplicate keys and curly quotes.
 
-/// Quotes that word processors and web pages make of straight ones.
+/// Typographic quotes, which word processors and web pages substitute for straight ones.
 const CURLY: [char; 6] = ['“', '”', '„', '‘', '’', '‚'];
 
-/// Letters of a line that are told.
+/// Maximum characters of a key quoted in a message.
 const TOLD: usize = 60;
 
-/// The fault of a text, in words. `message` is what the reader says, and `offset` the byte at which it found the fault.
+/// Describes a parse error. `message` and the byte `offset` come from the parser.
 pub fn explain_toml_error(text: &str, offset: Option<usize>, message: &str) -> String {
     let message = message.lines().collect::<Vec<_>>().join(", ");
     let Some(before) = offset.and_then(|offset| text.get(..offset)) else {

@@ -1,5 +1,5 @@
-//! Encrypted sound (SRTP, RFC 3711) as signalling, media engine and rows speak of it: ways of
-//! encryption, keys, and how far a stream has counted. The media engine encrypts.
+//! SRTP (RFC 3711) types shared by signalling, the media engine and rows: crypto suites, keys and rollover counters.
+//! Encryption itself is in the media engine.
 
 use std::fmt;
 
@@ -7,27 +7,27 @@ use serde::{Deserialize, Serialize};
 
 use crate::named_enum;
 
-/// Bytes of the longest master key with its salt.
+/// The length of the longest master key, including its salt.
 pub const KEY_BYTES_MAX: usize = 44;
 
-/// A way to encrypt and authenticate packets (RFC 4568 §6.2, RFC 7714 §14.1).
+/// An SRTP crypto suite (RFC 4568 §6.2, RFC 7714 §14.1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Suite {
-    /// AES-GCM with keys of 256 bits.
+    /// AES-GCM with a 256-bit key.
     Gcm256,
-    /// AES-GCM with keys of 128 bits.
+    /// AES-GCM with a 128-bit key.
     Gcm128,
-    /// AES in counter mode, and tags of 80 bits. Every phone with SRTP has it.
+    /// AES counter mode with an 80-bit authentication tag. Every SRTP phone supports it.
     Counter80,
-    /// The same with tags of 32 bits.
+    /// AES counter mode with a 32-bit authentication tag.
     Counter32,
 }
 
 impl Suite {
-    /// All, the best first.
+    /// All suites, in order of preference.
     pub const ALL: [Self; 4] = [Self::Gcm256, Self::Gcm128, Self::Counter80, Self::Counter32];
 
-    /// The name in a session description.
+    /// The SDP name.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Gcm256 => "AEAD_AES_256_GCM",
@@ -37,13 +37,13 @@ impl Suite {
         }
     }
 
-    /// The suite with this name, in letters of either case.
+    /// Parses an SDP name, ignoring case.
     pub fn from_name(name: &str) -> Option<Self> {
         let is_it = |suite: &Self| name.eq_ignore_ascii_case(suite.as_str());
         Self::ALL.into_iter().find(is_it)
     }
 
-    /// Bytes of its master key, without the salt.
+    /// The master key length, excluding the salt.
     pub const fn cipher_bytes(self) -> usize {
         match self {
             Self::Gcm256 => 32,
@@ -51,7 +51,7 @@ impl Suite {
         }
     }
 
-    /// Bytes of its master key with the salt.
+    /// The master key length, including the salt.
     pub const fn key_bytes(self) -> usize {
         match self {
             Self::Gcm256 | Self::Gcm128 => self.cipher_bytes() + 12,
@@ -60,17 +60,16 @@ impl Suite {
     }
 }
 
-/// The master key and salt for the packets that one side sends, with their suite. Its text shows only the
-/// suite.
+/// The master key and salt of one direction. `Debug` prints only the suite.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct MasterKey {
     suite: Suite,
-    /// As many as the suite has; the others are 0.
+    /// Zero-padded beyond the suite's key length.
     bytes: [u8; KEY_BYTES_MAX],
 }
 
 impl MasterKey {
-    /// A key of these bytes, the salt last. `None` if the suite has keys of another length.
+    /// Takes the key followed by the salt. `None` if the length does not match the suite.
     pub fn new(suite: Suite, bytes: &[u8]) -> Option<Self> {
         if bytes.len() != suite.key_bytes() {
             return None;
@@ -84,7 +83,7 @@ impl MasterKey {
         self.suite
     }
 
-    /// The key with the salt behind it, as a session description has it.
+    /// The key followed by the salt, as in SDP.
     pub fn as_bytes(&self) -> &[u8] {
         self.bytes.split_at(self.suite.key_bytes()).0
     }
@@ -106,19 +105,19 @@ impl fmt::Debug for MasterKey {
     }
 }
 
-/// The keys of a session in which both sides encrypt.
+/// The keys of both directions of a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SrtpKeys {
     /// For the packets that we send.
     pub ours: MasterKey,
     /// For the packets that the far end sends.
     pub theirs: MasterKey,
-    /// Bytes in each of the far end's packets that name its key (RFC 3711 §3.1); mostly none.
+    /// The length of the MKI in the far end's packets (RFC 3711 §3.1); usually 0.
     pub mki: u8,
 }
 
-/// How often the sequence numbers of a stream have begun anew (ROC, RFC 3711 §3.3.1): once in 22 minutes of
-/// sound. No packet says it, and none can be read without it.
+/// A stream's rollover counter (ROC, RFC 3711 §3.3.1). The sequence number wraps about every 22 minutes. Packets do not
+/// carry the ROC, but cannot be decrypted without it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rollover {
     pub ssrc: u32,
@@ -126,14 +125,13 @@ pub struct Rollover {
 }
 
 named_enum! {
-    /// How the sound of a leg travels, as records and screens say it.
+    /// The media security of a leg, as shown in CDRs and the UI.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     pub enum MediaKind {
-        /// Somebody on the way can hear it: it is not encrypted, was not for a part of the talk, or its keys came
-        /// in messages that anybody can read.
+        /// Open to eavesdropping: unencrypted for all or part of the call, or keyed over cleartext signalling.
         #[default]
         Rtp = "rtp",
-        /// Nobody on the way can hear it.
+        /// Encrypted throughout, with keys exchanged securely.
         Srtp = "srtp",
     }
 }

@@ -1,8 +1,8 @@
-//! Ids and timestamps as API responses carry them.
+//! Ids and timestamps in API responses.
 //!
-//! Each is a JSON string, but a type of its own, so that a view cannot put one in the place of another. They keep
-//! their text, so a client passes on unchanged what a newer node sent. Requests use plain strings instead: the server
-//! accepts several forms, and names a malformed value in its error.
+//! Each is a JSON string wrapped in a newtype, so that a view cannot mix them up. They keep their text, so a client can
+//! pass on unchanged what a newer node sent. Requests use plain strings instead: the server accepts several forms, and
+//! quotes a malformed value in its error.
 
 use std::fmt;
 use std::ops::Deref;

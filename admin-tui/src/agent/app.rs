@@ -1,5 +1,5 @@
-//! The state of the agent's screen and its changes. Messages go in, effects come out. No terminal, socket
-//! or clock is used here, so tests can drive all of it. Times are milliseconds since 1970.
+//! The agent TUI's state machine: messages in, effects out. It uses no terminal, socket or clock, so tests can drive
+//! all of it. Times are Unix milliseconds.
 
 mod case;
 mod customer;
@@ -24,50 +24,48 @@ use super::words::{Language, Text};
 use crate::error::Failure;
 use crate::text;
 
-/// The desk is read at least this often: queues change without an event for the agent.
+/// The desk is polled at least this often, since queues change without an event for the agent.
 const LOOK_MS: i64 = 2_000;
-/// After this time without an answer, the screen says so.
+/// The connection is shown as lost once a poll response is this late.
 const SILENT_MS: i64 = 1_500;
-/// A note is sent when nothing was typed for so long.
+/// A note is autosaved after this pause in typing.
 const NOTE_PAUSE_MS: i64 = 700;
-/// A note that was not taken is sent again after this time.
+/// The delay before a failed command is retried.
 const NOTE_AGAIN_MS: i64 = 3_000;
-/// A notice that is no failure stays for so long.
+/// How long a non-error notice is shown.
 const NOTICE_MS: i64 = 8_000;
-/// A key that follows typed text so soon may belong to the text.
+/// A shortcut pressed this soon after typed text may be part of the text.
 const TYPING_MS: i64 = 1_000;
-/// A second press of such a key that comes sooner may belong to the text too, as in "add".
+/// A repeat of such a key within this time may also be text, as in "add".
 const TWICE_MS: i64 = 300;
-/// A message of a supervisor stays for so long unless it is closed.
+/// How long a supervisor's message is shown unless dismissed.
 const MESSAGE_MS: u64 = 600_000;
-/// One that was on the screen for so long goes with the next call.
+/// A message that has been shown this long is dismissed by the next call.
 const MESSAGE_SEEN_MS: i64 = 30_000;
-/// The time that one press adds after a call.
+/// Wrap-up time added per key press.
 const MORE_MS: u64 = 60_000;
-/// Letters of a note; further ones are ignored. So many always fit into the 2,000 bytes that are kept.
+/// Maximum characters in a note. This many always fit into the 2,000 bytes that are stored.
 const NOTE_LETTERS: usize = 500;
-/// Letters of a number; further ones are ignored.
 const NUMBER_LETTERS: usize = 32;
-/// Letters of a question; further ones are ignored.
 const QUESTION_LETTERS: usize = 100;
 
-/// The present meaning of letters.
+/// How keyboard input is interpreted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Mode {
-    /// They are keys.
+    /// Keys are shortcuts.
     #[default]
     Keys,
-    /// They belong to the note.
+    /// Editing the call note.
     Note,
-    /// They belong to the case of the talk.
+    /// Editing the call's case.
     Case,
-    /// They belong to the answer for a missing field.
+    /// Entering the value of a missing customer field.
     Missing,
-    /// They belong to a text that a call has cut short. They do nothing before Enter or Esc.
+    /// A call change interrupted text entry. Input is ignored until Enter or Esc.
     Over,
-    /// They belong to the number, or the question, for an action.
+    /// Entering a number or text for an action.
     Typing(AgentKeyAction, String),
-    /// A digit makes a choice for an action.
+    /// A digit selects an option for an action.
     Choice(AgentKeyAction),
 }
 
@@ -75,53 +73,49 @@ pub enum Mode {
 pub enum Msg {
     Key(KeyEvent),
     Paste(String),
-    /// The mouse was pressed at this column and row.
+    /// A mouse click at this column and row.
     Click(u16, u16),
-    /// The desk was read from the node of this name, or no node gave it.
+    /// The result of fetching the desk, with the name of the node.
     Read(String, Box<Result<Desk, Failure>>),
-    /// Commands were answered: the first one that failed, or all.
+    /// The result of a batch of commands: the first failure, if any.
     Given(Vec<Action>, Result<(), Failure>),
-    /// A search was answered.
     Found(Result<Vec<Faq>, Failure>),
-    /// Products were looked for, for the lead from this call and by these words.
+    /// Product search results for a lead, with the call id and the query.
     Products(String, String, Result<Vec<DeskProduct>, Failure>),
-    /// A case was read, or changed by the agent.
+    /// A case was fetched or edited.
     Opened(Box<Result<Case, Failure>>),
-    /// All cases of the agent were read.
+    /// All of the agent's cases were fetched.
     Listed(Result<Vec<Case>, Failure>),
-    /// The exchange has an event for the agent, or the event stream has begun or ended.
+    /// An event arrived for the agent, or the event stream connected or disconnected.
     Changed,
     Tick,
-    /// A signal ends the program.
+    /// A termination signal was received.
     End,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Effect {
-    /// Read the desk.
     Look,
-    /// Give these commands, each after the one before was done.
+    /// Send these commands sequentially.
     Give(Vec<Action>),
-    /// Search for the answer to a question.
     Search(String),
-    /// Look for products for the lead from this call, by these words.
+    /// Search products for a lead, given the call id and the query.
     Products(String, String),
-    /// Read a case with its notes.
+    /// Fetch a case with its notes.
     Open(String),
-    /// Read all cases of the agent.
+    /// Fetch all of the agent's cases.
     AllCases,
-    /// Change a case.
     Change(String, Box<CaseRequest>),
     /// Skip an agent's required fields.
     SkipFields(String, FieldSkipRequest),
     Quit,
 }
 
-/// A line for the agent.
+/// A status line message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Notice {
     pub text: String,
-    /// True for a failure, which stays until the next key.
+    /// An error stays until the next key press.
     pub is_bad: bool,
     until: i64,
 }
@@ -130,47 +124,47 @@ pub struct Notice {
 pub struct Note {
     call: String,
     pub text: String,
-    /// When it is to be sent; `None` once it was.
+    /// When to autosave; `None` once sent.
     pub due: Option<i64>,
 }
 
 #[derive(Debug, SmartDefault)]
 pub struct App {
-    /// The desk as last read.
+    /// The most recently fetched desk.
     pub desk: Desk,
     pub mode: Mode,
-    /// The note of the present call, or of the one before as long as the agent types it.
+    /// The current call's note, or the previous call's while the agent is still typing it.
     pub note: Note,
-    /// Outcomes chosen so far, from the first level on.
+    /// The path selected so far in the outcome tree.
     pub chosen: Vec<String>,
-    /// The answers that the agent has chosen in the script.
+    /// The answers selected in the agent script.
     pub followed: ScriptProgress,
-    /// Answers to the last question, until they are closed.
+    /// The last FAQ search results, until they are closed.
     pub found: Option<Vec<Faq>>,
-    /// The case of the talk, the next call, and the answer to a question.
+    /// The call's case, follow-up call and field answer.
     pub talk: WrapUpEditor,
     /// The agent's own cases.
     pub cases: Cases,
-    /// All that belongs to the customer is shown with its fields.
+    /// Customer records are shown with all their fields.
     pub is_whole: bool,
     pub language: Language,
     #[default(TimeZone::UTC)]
     pub zone: TimeZone,
-    /// Places that the mouse can press, with the letter for which they stand.
+    /// Clickable areas, each with its shortcut key.
     pub hits: Vec<(Rect, char)>,
-    /// The last words about earlier calls that no node has taken yet, and when they are sent again.
+    /// Unacknowledged commands for earlier calls, with their retry times.
     late: Vec<(i64, Action)>,
-    /// When the answers chosen in the script are sent once more.
+    /// When to resend the script answers.
     way_due: Option<i64>,
-    /// When something was typed last that is no key.
+    /// When a non-shortcut character was last typed.
     typed_at: i64,
-    /// The last key that may have belonged to a text, and when it was pressed.
+    /// The last shortcut that was suppressed as possible text, and when it was pressed.
     doubted: Option<(char, i64)>,
-    /// The time of the newest message on the screen, and since when it is there.
+    /// The timestamp of the newest displayed message, and when it first appeared.
     message: (String, i64),
-    /// The time of the newest message that was closed.
+    /// The timestamp of the newest dismissed message.
     read_until: String,
-    /// When somebody has not answered last, as the agent was told.
+    /// The timestamp of the last unanswered call that was reported to the agent.
     vain_at: String,
     notice: Option<Notice>,
     node: Option<String>,
@@ -195,7 +189,7 @@ impl App {
         }
     }
 
-    /// Handles a message; the caller carries out the effects in order.
+    /// Handles a message. The caller performs the effects in order.
     pub fn handle(&mut self, msg: Msg, now: i64) -> Vec<Effect> {
         let mut effects = match msg {
             Msg::Key(key) => self.key(key, now),
@@ -247,7 +241,7 @@ impl App {
             (self.is_due, self.is_looking, self.looked_at) = (false, true, now);
             effects.push(Effect::Look);
         }
-        // The keys go by what is here, and not by what the exchange has of it already.
+        // Key availability depends on the local draft, not on what the server has stored so far.
         self.talk.apply_to(&mut self.desk);
         effects
     }
@@ -256,20 +250,20 @@ impl App {
         !self.desk.agent.is_empty()
     }
 
-    /// How long no node has answered, if that is worth saying.
+    /// The time since a node last responded, once it exceeds the threshold.
     pub fn offline_ms(&self, now: i64) -> Option<u64> {
         let silence = now - self.heard_at;
         let is_long = silence > LOOK_MS + SILENT_MS;
         u64::try_from(silence).ok().filter(|_| is_long)
     }
 
-    /// The notice, as long as it is recent.
+    /// The current notice, unless it has expired.
     pub fn notice(&self, now: i64) -> Option<&Notice> {
         let notice = self.notice.as_ref();
         notice.filter(|notice| notice.is_bad || notice.until > now)
     }
 
-    /// The newest message of a supervisor that is not closed.
+    /// The newest supervisor message that is not dismissed.
     pub fn message(&self, now: i64) -> Option<&DeskMessage> {
         let messages = self.desk.messages.iter();
         let newest = messages.max_by_key(|message| &message.at)?;
@@ -277,19 +271,19 @@ impl App {
         (is_recent && *newest.at > *self.read_until).then_some(newest)
     }
 
-    /// Time since a moment of the exchange, ms.
+    /// Milliseconds since a server timestamp.
     pub fn since(&self, moment: &str, now: i64) -> u64 {
         let begun = text::instant_ms(moment).unwrap_or(now);
         u64::try_from(now + self.ahead_ms - begun).unwrap_or(0)
     }
 
-    /// Time until a moment of the exchange, ms.
+    /// Milliseconds until a server timestamp.
     pub fn until(&self, moment: &str, now: i64) -> u64 {
         let end = text::instant_ms(moment).unwrap_or(now);
         u64::try_from(end - now - self.ahead_ms).unwrap_or(0)
     }
 
-    /// The names among which a digit chooses.
+    /// The labels of the options that a digit selects.
     pub fn choices(&self) -> Vec<String> {
         match self.mode {
             Mode::Choice(AgentKeyAction::Who) => {
@@ -316,7 +310,7 @@ impl App {
         self.tell(failure.summary(), true, now);
     }
 
-    /// The id of the present call; empty without one.
+    /// The current call's id; empty without a call.
     fn call_id(&self) -> String {
         let call = self.desk.call.as_ref();
         call.map(|call| call.id.to_string()).unwrap_or_default()
@@ -325,7 +319,7 @@ impl App {
     fn take(&mut self, node: String, read: Result<Desk, Failure>, now: i64) -> Vec<Effect> {
         let desk = match read {
             Ok(desk) => desk,
-            // The screen says itself for how long no node has answered.
+            // The status line already shows how long the nodes have been unreachable.
             Err(Failure::NoNode { .. } | Failure::NoAnswer { .. }) => return Vec::new(),
             Err(failure) => {
                 self.show_failure(&failure, now);
@@ -340,7 +334,7 @@ impl App {
         self.node = Some(node);
         self.ahead_ms = text::instant_ms(&desk.at).map_or(0, |at| at - now);
         if desk.timezone != self.desk.timezone {
-            // Until the exchange has told its zone, times are those of this machine.
+            // The local time zone applies until the server reports the site's.
             let zone = TimeZone::get(&desk.timezone);
             self.zone = zone.unwrap_or_else(|_| self.zone.clone());
         }
@@ -377,7 +371,7 @@ impl App {
         last.chain(self.begin_note()).collect()
     }
 
-    /// Says why nobody has answered whom the agent has called: the phone may be silent about it.
+    /// Shows why an outbound call was not answered, since the phone may give no indication.
     fn tell_unanswered(&mut self, desk: &Desk, now: i64) {
         let vain = desk.unanswered.as_ref();
         let Some(vain) = vain.filter(|vain| vain.at != self.vain_at) else {
@@ -393,7 +387,7 @@ impl App {
             "refused" => Text::VainRefused,
             _ => Text::VainFailed,
         });
-        // In a talk, another party was called than the one on the card.
+        // During a connected call, the party dialled is not the one in the screen pop.
         let called = self.desk.call.as_ref();
         let called = called.filter(|call| call.id == vain.call && call.direction == "out");
         let stage = DeskStage::from_desk(&self.desk);
@@ -422,7 +416,7 @@ impl App {
             self.talk.on_response(action, outcome.is_ok(), is_silence, now);
             self.script_path_sent(action, outcome.is_ok(), is_silence, now);
         }
-        // Words that nobody wants are not sent again and again. During the call, the exchange may still take them.
+        // A rejected note is not retried once its call is over. During the call, the server may still accept it.
         let status = fault.and_then(Failure::status);
         let call = self.desk.call.as_ref();
         let is_over = call.is_none_or(|call| call.id != self.note.call);
@@ -499,7 +493,7 @@ impl App {
                 self.begin_case_field(self.talk.place + 1);
             }
             (KeyCode::Esc, _) | (KeyCode::Enter, Mode::Over) => self.end_input(now),
-            // One more than there are letters leaves the case out.
+            // Backspace on empty input discards the case.
             (KeyCode::Backspace, Mode::Case) if self.talk.case_text().is_empty() => {
                 self.talk.discard_case(now);
                 self.end_input(now);
@@ -527,14 +521,14 @@ impl App {
         Vec::new()
     }
 
-    /// Closes what was found, or goes back to the outcomes before.
+    /// Closes the FAQ results, or goes up one level in the outcome tree.
     fn step_back(&mut self) {
         if self.found.take().is_none() {
             self.chosen.pop();
         }
     }
 
-    /// Chooses the reason of a pause, the customer on the line, or something about the customer, by its digit.
+    /// Selects an option by its digit: a pause reason, a customer, or a customer-related choice.
     fn pick(&mut self, letter: char, now: i64) -> Vec<Effect> {
         let (Mode::Choice(act), Some(place)) = (&self.mode, place(letter)) else {
             return Vec::new();
@@ -552,12 +546,12 @@ impl App {
         })
     }
 
-    /// Pauses for the reason at this place.
+    /// The command to pause with the reason at `index`.
     fn pause_at(&self, place: usize) -> Option<Action> {
         Some(Action::AgentPause { agent: self.desk.agent.clone(), reason: self.desk.pauses.get(place)?.clone() })
     }
 
-    /// Says with which of several customers the call is.
+    /// The command to link the call to the candidate customer at `index`.
     fn customer_at(&self, place: usize) -> Option<Action> {
         let candidates = &self.desk.card.as_ref()?.candidates;
         Some(Action::CallCustomer {
@@ -585,8 +579,8 @@ impl App {
         found.map_or_else(Vec::new, |key| self.act(key.act, now))
     }
 
-    /// Chooses an outcome. When nothing is below it, it is sent with everything that is written about the talk, and the
-    /// time after the call ends. A pause that was asked for begins then.
+    /// Selects an outcome. A leaf is submitted with the rest of the wrap-up data, which ends wrap-up and starts any
+    /// pending pause.
     fn choose(&mut self, place: usize) -> Vec<Effect> {
         let Some(one) = child_outcomes(&self.desk, &self.chosen).get(place).cloned() else {
             return Vec::new();
@@ -619,7 +613,7 @@ impl App {
                 Action::CallRecord { call, on }
             }
             AgentKeyAction::MoreTime => Action::WrapUpMore { agent, ms: MORE_MS },
-            // The last words of a case belong to the end of the talk.
+            // Unsaved case text is submitted with the wrap-up.
             AgentKeyAction::Done if self.desk.call.is_some() => {
                 return vec![Effect::Give(self.talk.submit(None, None))];
             }
@@ -644,7 +638,7 @@ impl App {
             | AgentKeyAction::DialLast
             | AgentKeyAction::Search => {
                 let last = self.desk.last_caller.as_ref();
-                // The customer of the talk that is being wrapped up is called again most of the time.
+                // A call dialled during wrap-up is usually to the same customer.
                 let is_after = act == AgentKeyAction::Dial && self.desk.call.is_some();
                 let last = last.filter(|_| act == AgentKeyAction::DialLast || is_after);
                 let typed = last.map(|one| one.number.clone()).unwrap_or_default();
@@ -657,7 +651,7 @@ impl App {
         give(action)
     }
 
-    /// Carries out the action for which a number or a question was typed.
+    /// Performs the action for which a number or text was entered.
     fn typed(&mut self, act: AgentKeyAction, text: String, now: i64) -> Vec<Effect> {
         let call = self.call_id();
         if text.trim().is_empty() {
@@ -688,12 +682,12 @@ fn give(action: Action) -> Vec<Effect> {
     vec![Effect::Give(vec![action])]
 }
 
-/// Lets all three talk, or calls a third party and adds it.
+/// Merges a consultation into a conference, or dials and adds `to`.
 fn joined(call: String, to: Option<String>) -> Action {
     Action::CallJoin { call, to, by: None }
 }
 
-/// The place in a list for which a digit stands.
+/// The zero-based list index for a digit key.
 fn place(letter: char) -> Option<usize> {
     let digit = letter.to_digit(10)?;
     usize::try_from(digit).ok()?.checked_sub(1)

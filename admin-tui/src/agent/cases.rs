@@ -1,25 +1,25 @@
-//! The agent's own cases while there is no call: the most urgent first, and one of them at hand for the keys.
+//! The agent's own cases between calls, most urgent first. Shortcuts act on the selected one.
 
 use strowger_api::{Case, CaseId, Desk};
 
 use crate::text;
 
-/// The cases of the agent beyond those that the desk has.
+/// Case list state beyond what the desk provides.
 #[derive(Debug, Default)]
 pub struct Cases {
-    /// All of them, if the agent has asked for them; else only those that are due are shown.
+    /// All cases, if the agent has requested them. Otherwise only due cases are shown.
     pub all: Option<Vec<Case>>,
-    /// The case that the agent has chosen; else the most urgent one is at hand.
+    /// The explicit selection; defaults to the most urgent case.
     picked: Option<CaseId>,
-    /// The chosen case with its notes.
+    /// The selected case with its notes.
     pub opened: Option<Case>,
-    /// The case that the agent changes. Another one may be the most urgent by the time that the note is written.
+    /// The case being edited. It is pinned, since another may become the most urgent while a note is typed.
     pub meant: Option<CaseId>,
-    /// The note that is being written, until the exchange has it.
+    /// The draft note, kept until the server has stored it.
     pub note: String,
 }
 
-/// The first time at which something is due for a case; none of an unlimited one.
+/// A case's earliest due time; `None` if it has no deadline.
 pub fn due_at(case: &Case) -> Option<&str> {
     let dates = [&case.call_back_at, &case.step_due_at, &case.due_at];
     let dates = dates.into_iter().flatten().map(|date| date.as_str());
@@ -33,12 +33,12 @@ pub fn is_overdue(case: &Case, at: &str) -> bool {
 }
 
 impl Cases {
-    /// Puts the cases that are to be shown on a desk, the most urgent first.
+    /// Sets the desk's case list, most urgent first.
     pub fn merge_into(&self, desk: &mut Desk) {
         if let Some(all) = &self.all {
             desk.cases.clone_from(all);
         }
-        // The one that was chosen stays, also when its date is met.
+        // The selected case stays listed even when it is no longer due.
         let chosen = self.opened.as_ref();
         let chosen = chosen.filter(|one| self.picked.as_ref() == Some(&one.id));
         if let Some(chosen) = chosen.filter(|one| one.state != "closed")
@@ -50,14 +50,14 @@ impl Cases {
         desk.cases.sort_by_key(time);
     }
 
-    /// The case for the keys.
+    /// The case that shortcuts act on.
     pub fn selected<'d>(&self, desk: &'d Desk) -> Option<&'d Case> {
         let picked = self.picked.as_ref();
         let chosen = desk.cases.iter().find(|case| picked == Some(&case.id));
         chosen.or(desk.cases.first())
     }
 
-    /// The agent begins to change the case at hand. A note that was not taken belongs to the case before.
+    /// Starts editing the selected case. Discards an unsaved note for another case.
     pub fn begin_edit(&mut self, desk: &Desk) {
         let case = self.selected(desk).map(|case| case.id.clone());
         if case != self.meant {
@@ -66,14 +66,14 @@ impl Cases {
         self.meant = case;
     }
 
-    /// Chooses the case at this place. Returns its id.
+    /// Selects the case at `index` and returns its id.
     pub fn select(&mut self, desk: &Desk, place: usize) -> Option<String> {
         let id = desk.cases.get(place)?.id.clone();
         self.picked = Some(id.clone());
         Some(id.into())
     }
 
-    /// A case was read, or changed. One that is closed leaves the lists.
+    /// Updates the lists with a fetched or edited case. A closed case is removed.
     pub fn update(&mut self, case: Case, desk: &mut Desk) {
         let is_closed = case.state == "closed";
         let lists = self.all.iter_mut().chain([&mut desk.cases]);

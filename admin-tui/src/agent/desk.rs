@@ -1,24 +1,24 @@
-//! The agent's present work, read from the desk as `/v1/desk` gives it.
+//! The agent's current stage, derived from the `/v1/desk` response.
 
 use strowger_api::{Desk, DeskOutcome, DeskStep};
 
-/// The agent's present work. The keys depend on it.
+/// The agent's current stage, which determines the available shortcuts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DeskStage {
     SignedOut,
-    /// Waits for a call.
+    /// Waiting for a call.
     Free,
     Paused,
     /// The phone cannot be reached.
     NoPhone,
-    /// The agent's phone rings and waits for an answer: for a call that is offered, or for one that the agent makes.
+    /// The agent's phone is ringing, for an offered call or one that the agent originated.
     Rings,
-    /// The agent calls somebody.
+    /// An outbound call is ringing at the far end.
     Dials,
     Talking,
-    /// The other end hears music.
+    /// The far end is on hold.
     Held,
-    /// The agent asks a third party, and the caller hears music.
+    /// The agent is consulting a third party, with the caller on hold.
     Consulting,
     WrapUp,
 }
@@ -53,16 +53,16 @@ pub fn child_outcomes<'d>(desk: &'d Desk, chosen: &[String]) -> &'d [DeskOutcome
     })
 }
 
-/// The answers that the agent has chosen in a script, in the call in which that was.
+/// The answers selected in a script during one call.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScriptProgress {
     pub call: String,
     pub script: String,
-    /// The answers, from its first step on.
+    /// In order, from the first step.
     pub answers: Vec<String>,
 }
 
-/// The answers chosen so far in the script on the desk. When the program was started anew, the exchange knows them.
+/// The answers selected so far in the desk's script. After a restart of the TUI, they come from the server.
 pub fn script_answers<'d>(desk: &'d Desk, followed: &'d ScriptProgress) -> &'d [String] {
     let (Some(call), Some(script)) = (&desk.call, &desk.script) else {
         return &[];
@@ -74,8 +74,8 @@ pub fn script_answers<'d>(desk: &'d Desk, followed: &'d ScriptProgress) -> &'d [
     known.map(|one| &one.answers[..]).unwrap_or_default()
 }
 
-/// The step of the script at which the agent is: the first one, unless answers have led on. After the call there is
-/// none, since the digits choose the outcome.
+/// The current script step, found by following the answers from the first step. `None` during wrap-up, when digits
+/// select the outcome.
 pub fn current_step<'d>(desk: &'d Desk, followed: &ScriptProgress) -> Option<&'d DeskStep> {
     desk.call.as_ref().filter(|call| call.state != "wrap_up")?;
     let steps = &desk.script.as_ref()?.steps;

@@ -1,8 +1,8 @@
-//! Puts the agent's screen on the terminal, and says what the mouse can press. Drawing changes nothing.
+//! Renders the agent TUI and reports its clickable areas. Rendering has no side effects.
 //!
-//! From top to bottom: who and what, the customer's card, the script, answers to a question, purchases and the last
-//! contacts as far as there is room, the keys, the note, and a line with news. Between calls, the agent's own cases
-//! stand in the place of the card, and marks that supervisors have given below them. Nothing is said by colour alone.
+//! From top to bottom: the title bar, the screen pop, the script, FAQ results, purchases and recent contacts as space
+//! allows, the shortcuts, the note, and the status line. Between calls, the agent's own cases replace the screen pop,
+//! with supervisor reviews below them. No information is conveyed by colour alone.
 
 mod customer;
 mod reviews;
@@ -23,11 +23,10 @@ use super::words::{Language, Text};
 use crate::limits;
 use crate::text::{duration, fit, fit_right, sanitise, width, wrap};
 
-/// Lines of a step of the script, and of an answer; the rest is cut off.
+/// Maximum lines of a script step or FAQ answer; the rest is truncated.
 const TEXT_LINES: usize = 8;
-/// Answers shown.
 const ANSWERS: usize = 5;
-/// Seconds after which the copy of a card in the company's own system is shown with its age.
+/// A customer record synced from the external CRM is shown with its age after this many seconds.
 const OLD_S: i64 = 3_600;
 
 /// Styles, without colours if `NO_COLOR` is set.
@@ -48,7 +47,7 @@ impl AgentTheme {
         Style::new().add_modifier(Modifier::BOLD)
     }
 
-    /// A key: it stands out from the word behind it.
+    /// A shortcut key, highlighted against its label.
     fn key(self) -> Style {
         self.of(Color::Cyan).add_modifier(Modifier::BOLD)
     }
@@ -57,7 +56,7 @@ impl AgentTheme {
         Style::new().add_modifier(Modifier::DIM)
     }
 
-    /// A line that must not be overlooked.
+    /// A line that needs the agent's attention.
     fn loud(self) -> Style {
         self.of(Color::Yellow).add_modifier(Modifier::BOLD | Modifier::REVERSED)
     }
@@ -67,13 +66,13 @@ impl AgentTheme {
 enum Row {
     /// Text in one style.
     Line(String, Style),
-    /// Things that the mouse can press, with their letters.
+    /// Clickable items, each with its shortcut key.
     Keys(Vec<(char, String)>),
-    /// Text with the keys that are about it.
+    /// Text followed by related shortcuts.
     Told(String, Vec<(char, String)>),
 }
 
-/// Draws the screen. Returns the places that the mouse can press, each with its letter.
+/// Draws the screen. Returns the clickable areas, each with its shortcut key.
 pub fn draw(frame: &mut Frame<'_>, app: &App, look: AgentTheme, now: i64) -> Vec<(Rect, char)> {
     let area = frame.area();
     let columns = usize::from(area.width);
@@ -91,17 +90,17 @@ pub fn draw(frame: &mut Frame<'_>, app: &App, look: AgentTheme, now: i64) -> Vec
     rows.extend(customer::rows(app, columns, look));
     rows.extend(script(app, columns, look));
     rows.extend(answers(app, columns, look));
-    // The keys are more important than the end of the card.
+    // The shortcuts take priority over the end of the screen pop.
     rows.truncate(height.saturating_sub(work.len()).max(1));
     let space = height.saturating_sub(rows.len() + work.len());
-    // One line would be the heading alone.
+    // A single line would only fit the heading.
     if space > 1 {
         let records = customer::lead_columns(app, columns).into_iter().chain(customer::records(app, columns));
         let contacts = contacts(app, columns, look).into_iter();
         let reviews = reviews::rows(app, columns, look).into_iter();
         rows.extend(records.chain(contacts).chain(reviews).take(space));
     }
-    // The keys stay where they are when there is less to say above them.
+    // Padding keeps the shortcuts at the bottom of the screen.
     let gap = height.saturating_sub(rows.len() + work.len());
     rows.extend((0..gap).map(|_| Row::Line(String::new(), Style::new())));
     rows.extend(work);
@@ -121,7 +120,7 @@ pub fn draw(frame: &mut Frame<'_>, app: &App, look: AgentTheme, now: i64) -> Vec
     hits
 }
 
-/// Writes text, cut at the edge. Returns the column after it.
+/// Draws text, truncated at the edge. Returns the column after it.
 fn put(frame: &mut Frame<'_>, area: Rect, x: u16, y: u16, text: &str, style: Style) -> u16 {
     if x >= area.width || y >= area.height {
         return x;
@@ -137,7 +136,7 @@ fn put(frame: &mut Frame<'_>, area: Rect, x: u16, y: u16, text: &str, style: Sty
     after - area.x
 }
 
-/// Writes keys from a place in the area on.
+/// Draws shortcuts starting at a position in the area.
 fn put_keys(
     frame: &mut Frame<'_>,
     (area, mut x, y): (Rect, u16, u16),
@@ -164,7 +163,7 @@ fn end_of_key(text: &str) -> usize {
     end.map_or(text.len(), |end| begin + end)
 }
 
-/// Puts keys into as many lines as they need.
+/// Wraps shortcuts onto as many lines as needed.
 fn flow(keys: Vec<(char, String)>, columns: usize) -> Vec<Row> {
     let mut lines: Vec<Vec<(char, String)>> = vec![Vec::new()];
     let mut used = 1;
@@ -198,7 +197,7 @@ fn stage_word(stage: DeskStage) -> Text {
     }
 }
 
-/// The agent, the state and its time, and the queue with the most callers.
+/// The title bar: the agent, the state and its duration, and the longest queue.
 fn title(app: &App, columns: usize, now: i64) -> String {
     let (desk, language) = (&app.desk, app.language);
     if !app.is_loaded() {
@@ -206,7 +205,7 @@ fn title(app: &App, columns: usize, now: i64) -> String {
     }
     let stage = DeskStage::from_desk(desk);
     let begun = desk.call.as_ref().map_or(&desk.since_at, |call| &call.since_at);
-    // The agent may call somebody before the time after a call is over.
+    // The agent may place a call before wrap-up ends.
     let time = match desk.wrap_up.as_ref().filter(|_| stage == DeskStage::WrapUp) {
         Some(wrap_up) => {
             let left = duration(app.until(&wrap_up.ends_at, now));
@@ -233,14 +232,14 @@ fn title(app: &App, columns: usize, now: i64) -> String {
         format!("{}: {} {waiting} ", queue.title, queue.waiting)
     });
     let (left, right) = (sanitise(&left), sanitise(&right));
-    // The queue is left out first.
+    // The queue is dropped first when space is short.
     match width(&left) + width(&right) < columns {
         true => format!("{left}{}", fit_right(&right, columns - width(&left))),
         false => fit(&left, columns),
     }
 }
 
-/// The change that follows the call, in words: the exchange says `sign-out`, or `pause: lunch`.
+/// The label for the state change pending after the call. The API sends `sign-out` or, for example, `pause: lunch`.
 fn followed(pending: &str, language: Language) -> String {
     match pending.strip_prefix("pause") {
         Some(reason) => format!("{}{reason}", Text::Pause.say(language)),
@@ -248,7 +247,7 @@ fn followed(pending: &str, language: Language) -> String {
     }
 }
 
-/// The customer on the line: name, number, and what is special.
+/// The screen pop: name, number, call data and notes.
 fn card(app: &App, look: AgentTheme) -> Vec<Row> {
     let (desk, language) = (&app.desk, app.language);
     let Some(call) = &desk.call else {
@@ -273,7 +272,7 @@ fn card(app: &App, look: AgentTheme) -> Vec<Row> {
     if let Some(customer) = customer.filter(|customer| !customer.fields.is_empty()) {
         rows.push(Row::Line(pairs(&customer.fields), Style::new()));
     }
-    // Colleagues who had the caller before.
+    // Notes from agents who handled the call earlier.
     rows.extend(call.notes.iter().map(|note| {
         let who = note.agent.as_ref().unwrap_or(&note.by);
         let who = desk.agent_names.get(who).unwrap_or(who);
@@ -292,7 +291,7 @@ fn pairs(values: &BTreeMap<String, String>) -> String {
     format!(" {}", pairs.join("   "))
 }
 
-/// The colleague in a consult or transfer.
+/// The banner that names the colleague in a consult or transfer.
 fn colleague(call: &DeskCall, language: Language) -> Option<String> {
     let (text, name) = match &call.consult {
         Some(consult) if consult.incoming => (Text::ConsultFrom, &consult.with),
@@ -302,13 +301,13 @@ fn colleague(call: &DeskCall, language: Language) -> Option<String> {
     Some(format!(" {} ", text.say(language).replace("{}", name)))
 }
 
-/// The text in lines of at most so many columns.
+/// Wraps text to `columns`, up to `TEXT_LINES` lines.
 fn folded(text: &str, columns: usize) -> Vec<String> {
     let lines = text.lines().flat_map(|line| wrap(&sanitise(line), columns));
     lines.take(TEXT_LINES).collect()
 }
 
-/// The step of the script with the answers that lead on.
+/// The current script step and its answer options.
 fn script(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
     let Some(step) = current_step(&app.desk, &app.followed) else {
         return Vec::new();
@@ -319,7 +318,7 @@ fn script(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
     said.chain(flow(numbered(labels.collect()), columns)).collect()
 }
 
-/// The answers to a question: the best one whole, and the others in a line each.
+/// FAQ results: the best match in full, and one line for each of the others.
 fn answers(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
     let language = app.language;
     let Some(found) = &app.found else {
@@ -343,7 +342,7 @@ fn answers(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
     rows
 }
 
-/// A line across the screen with a heading.
+/// A horizontal rule with a heading.
 fn rule(heading: &str, columns: usize, look: AgentTheme) -> Row {
     let words = format!("── {heading} ");
     let rest = "─".repeat(columns.saturating_sub(width(&words)));
@@ -377,7 +376,7 @@ fn facts(app: &App, call: &DeskCall, card: &DeskCard) -> String {
         let now = day(&contact.at, &app.zone);
         contact.channel != "visit" && now.is_some() && now == day(&call.since_at, &app.zone)
     });
-    // A call that is over is among the contacts already.
+    // A finished call is already among the contacts.
     let today = today.count() + usize::from(call.state != "wrap_up");
     let owner = card.customer.as_ref().and_then(|one| one.owner.as_ref());
     let owner = card.owner.as_ref().or(owner);
@@ -418,7 +417,7 @@ fn contacts(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
     rows
 }
 
-/// A time by the clock of the site, or only its day if the year is another one; `None` if it is none.
+/// Formats a timestamp in the site's time zone, with only the date if it is in another year; `None` if it is invalid.
 fn moment(app: &App, at: &str) -> Option<String> {
     let local = |at: &str| Some(at.parse::<Timestamp>().ok()?.to_zoned(app.zone.clone()));
     let at = local(at)?;
@@ -432,7 +431,7 @@ fn moment(app: &App, at: &str) -> Option<String> {
     Some(at.strftime(format).to_string())
 }
 
-/// The age of a card that the company's own system has not confirmed for more than an hour.
+/// The age of a customer record that was last synced from the external CRM over an hour ago.
 fn age(app: &App, card: &DeskCard) -> Option<String> {
     let fetched = card.customer.as_ref()?.fetched_at.as_ref()?;
     let at: Timestamp = fetched.parse().ok()?;
@@ -442,7 +441,7 @@ fn age(app: &App, card: &DeskCard) -> Option<String> {
     moment(app, fetched).filter(|_| is_old).map(|when| format!("{words} {when}"))
 }
 
-/// An earlier contact: when, what, how long, and with whom.
+/// An earlier contact: time, outcome, duration and agent.
 fn earlier(app: &App, contact: &DeskContact, columns: usize) -> String {
     let language = app.language;
     let when = moment(app, &contact.at);
@@ -481,13 +480,13 @@ fn earlier(app: &App, contact: &DeskContact, columns: usize) -> String {
     )
 }
 
-/// Names with the digits that choose them.
+/// Numbers the options with the digits that select them.
 fn numbered(names: Vec<&str>) -> Vec<(char, String)> {
     let names = ('1'..='9').zip(names);
     names.map(|(n, name)| (n, format!("{n} {name}"))).collect()
 }
 
-/// The keys, or what a digit chooses now.
+/// The available shortcuts, or the numbered options during a selection.
 fn key_rows(app: &App, columns: usize) -> Vec<Row> {
     let (desk, language) = (&app.desk, app.language);
     if matches!(app.mode, Mode::Choice(_)) {
@@ -523,7 +522,7 @@ fn key_rows(app: &App, columns: usize) -> Vec<Row> {
     rows
 }
 
-/// The note, and what is being typed.
+/// The input line: the note, or the text being typed.
 fn typing(app: &App, look: AgentTheme) -> Vec<Row> {
     let (desk, language) = (&app.desk, app.language);
     let line = |name: Text, typed: &str, help: Text| {
@@ -592,13 +591,13 @@ fn typing(app: &App, look: AgentTheme) -> Vec<Row> {
     }
 }
 
-/// The note as it is so far, with its key: letters go into it only after that.
+/// The note so far, with the shortcut that opens it for editing.
 fn note(app: &App) -> (char, String) {
     let name = Text::Note.say(app.language);
     ('n', format!("[n {name}] {}", app.note.text))
 }
 
-/// The end of a long text: there the next letter appears.
+/// The tail of a long text, so that the cursor stays visible.
 fn end(text: &str) -> String {
     const LETTERS: usize = 24;
     let all = text.chars().count();
@@ -608,7 +607,7 @@ fn end(text: &str) -> String {
     }
 }
 
-/// The line at the bottom: trouble first, then what a supervisor has written, then the day.
+/// The status line, by priority: problems, supervisor messages, then today's statistics.
 fn news(app: &App, look: AgentTheme, now: i64) -> Row {
     let (desk, language) = (&app.desk, app.language);
     if let Some(silence) = app.offline_ms(now) {
@@ -630,7 +629,7 @@ fn news(app: &App, look: AgentTheme, now: i64) -> Row {
         return Row::Line(format!(" {}", notice.text), style);
     }
     if let Some(message) = app.message(now) {
-        // The key stands first, because a long message is cut off.
+        // The shortcut comes first, because a long message is truncated.
         let read = Text::Read.say(language);
         let text = format!(" [m {read}] {}: {}", message.from, message.text);
         return Row::Line(text, look.loud());

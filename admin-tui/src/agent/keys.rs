@@ -1,5 +1,4 @@
-//! The keys of the agent's screen: the letters, and the stages of the work in which each is there.
-//! Dispatch and screen read the same table.
+//! The agent TUI's key bindings, and the stages in which each applies. Dispatch and rendering share this table.
 
 use strowger_api::Desk;
 
@@ -10,33 +9,32 @@ use super::words::Text;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AgentKeyAction {
     Answer,
-    /// Leaves the caller to another agent.
+    /// Declines the call, leaving it to another agent.
     NotNow,
-    /// Says which of several customers is on the line.
+    /// Selects which of several matching customers is on the line.
     Who,
     Hold,
-    /// Talks again.
+    /// Takes the call off hold.
     Resume,
     Transfer,
     Consult,
-    /// Calls a third party and adds it.
+    /// Dials a third party into a conference.
     Add,
-    /// Passes the caller on to the colleague who was asked.
+    /// Completes an attended transfer.
     Complete,
-    /// Goes back to the caller.
+    /// Ends the consultation and returns to the caller.
     TakeBack,
-    /// Lets all three talk.
+    /// Merges the consultation into a three-way conference.
     Join,
-    /// Asks the customer for secret digits, which the agent does not hear.
+    /// Captures DTMF digits from the customer that the agent does not hear.
     Secret,
     HangUp,
-    /// Records the talk, or pauses that.
+    /// Starts or pauses recording.
     Record,
-    /// Asks for a minute more after the call.
+    /// Extends wrap-up by a minute.
     MoreTime,
-    /// Ends the time after a call.
     Done,
-    /// Ends a pause, or calls one off.
+    /// Ends a pause, or cancels a pending one.
     Ready,
     SignIn,
     SignOut,
@@ -45,59 +43,57 @@ pub enum AgentKeyAction {
     DialLast,
     Pause,
     Note,
-    /// Searches in questions and answers.
+    /// Searches the FAQ.
     Search,
-    /// The customer has taken the offer on the card.
+    /// The customer accepted the offer in the screen pop.
     Taken,
-    /// The customer has declined it.
     Declined,
-    /// Writes down how serious the customer is about something to buy.
+    /// Captures a sales lead, starting with its interest level.
     Lead,
-    /// Looks for the product of that lead.
+    /// Searches for the lead's product.
     LeadProduct,
-    /// Writes a note on it.
+    /// Adds a note to the lead.
     LeadNote,
-    /// Says on which day somebody is to go on with it.
+    /// Sets the lead's follow-up date.
     LeadNext,
-    /// Calls the customer of a lead that is on the agent's list.
+    /// Calls a lead on the agent's list.
     CallLead,
-    /// Begins a case, or goes on with one.
+    /// Starts or resumes a draft case.
     NewCase,
-    /// Fills in a field of it.
+    /// Fills in a field of the draft case.
     CaseField,
-    /// Notes when the customer is to be called again.
     CallAgain,
-    /// Lets the outcome close the case as well.
+    /// Toggles whether submitting the outcome also closes the case.
     CloseToo,
-    /// Answers the question for a missing field.
+    /// Enters the value of a missing customer field.
     Fill,
     SkipFields,
-    /// Says that what is known of a customer is still right.
+    /// Confirms that a stored customer field is still correct.
     Confirm,
-    /// Nobody calls the customer for campaigns any more.
+    /// Adds the customer to the do-not-call list.
     Never,
-    /// Shows all that belongs to the customer.
+    /// Expands or collapses the customer's records.
     Records,
-    /// Calls the next customer for a campaign.
+    /// Dials the next campaign task.
     Next,
-    /// Calls the customer of the case at hand.
+    /// Calls the customer of the selected case.
     CallBack,
-    /// Goes on to the next step of that case.
+    /// Advances the selected case to its next step.
     Step,
-    /// Closes that case.
+    /// Closes the selected case.
     CloseCase,
-    /// Adds a note to that case.
+    /// Adds a note to the selected case.
     CaseNote,
-    /// Shows all cases of the agent, or only those that are due.
+    /// Toggles between all of the agent's cases and only the due ones.
     AllCases,
-    /// Calls the supervisor.
+    /// Requests help from a supervisor.
     Help,
-    /// Ends the program. The agent's state stays as it is.
+    /// Exits without changing the agent's state.
     Quit,
 }
 
 impl AgentKeyAction {
-    /// True if words are typed for it, and no number or question.
+    /// True if the action takes free text, rather than a number or an FAQ query.
     pub fn takes_text(self) -> bool {
         matches!(
             self,
@@ -105,7 +101,7 @@ impl AgentKeyAction {
         )
     }
 
-    /// True for a key that stands beside the thing that it is about, and not among the others.
+    /// True for a shortcut that is shown next to its subject instead of in the key bar.
     pub fn is_inline(self) -> bool {
         matches!(self, Self::Taken | Self::Declined | Self::Confirm | Self::Fill | Self::Records | Self::Note)
     }
@@ -114,12 +110,11 @@ impl AgentKeyAction {
 #[derive(Debug)]
 pub struct AgentKeyBinding {
     pub letter: char,
-    /// Its word on the screen.
     pub word: Text,
-    /// The stages in which it is there.
+    /// The stages in which it is available.
     stages: &'static [DeskStage],
     pub act: AgentKeyAction,
-    /// The command that it gives; empty if it is there whether or not the exchange takes one.
+    /// The command that the desk must list as available; empty if none is required.
     command: &'static str,
 }
 
@@ -149,7 +144,7 @@ const WRAP_UP: &[DeskStage] = &[WrapUp];
 const PAUSED: &[DeskStage] = &[Paused];
 const SIGNED_OUT: &[DeskStage] = &[SignedOut];
 const AT_REST: &[DeskStage] = &[Free, Paused, NoPhone];
-/// The line of the note is there with every call, and so is its key.
+/// The note line and its shortcut are shown during every call.
 const NOTES: &[DeskStage] = &[Rings, Dials, Talking, Held, Consulting, WrapUp];
 const BETWEEN_CALLS: &[DeskStage] = &[Free, Paused, NoPhone, WrapUp];
 const AT_WORK: &[DeskStage] = &[Free, Paused, NoPhone, Rings, Dials, Talking, Held, Consulting, WrapUp];
@@ -158,8 +153,7 @@ const WITH_CUSTOMER: &[DeskStage] = &[Talking, Held, Consulting, WrapUp];
 const CALLS_NEXT: &[DeskStage] = &[Free, WrapUp];
 const ALWAYS: &[DeskStage] = &[SignedOut, Free, Paused, NoPhone, Rings, Dials, Talking, Held, Consulting, WrapUp];
 
-/// Every key, in the order of the screen. The blank is the first letter of answering, and the second of
-/// hanging up.
+/// All bindings, in display order.
 pub static KEYS: &[AgentKeyBinding] = keys![
     ' ' Answer RINGS Answer "answer";
     'd' NotNow RINGS NotNow "decline";
@@ -214,7 +208,7 @@ pub fn available_keys(desk: &Desk) -> impl Iterator<Item = &'static AgentKeyBind
     let has_sense = move |act: AgentKeyAction| match act {
         AgentKeyAction::DialLast => desk.last_caller.is_some(),
         AgentKeyAction::HangUp => {
-            // A caller is left to a colleague instead.
+            // A ringing inbound call is declined instead.
             let call = desk.call.as_ref();
             stage != Rings || call.is_some_and(|call| call.direction == "out")
         }

@@ -1,15 +1,15 @@
-//! `strowger agent`: the desk of an agent in a terminal, with the token of the agent. It shows what the
-//! page `/agent` shows: the customer's card before the phone rings, and one key for each thing to do.
+//! `strowger agent`: the agent desktop as a TUI, authenticated with the agent's token. Like the `/agent` page, it shows
+//! the screen pop before the phone rings, and has a shortcut for each action.
 //!
 //! | Module | Content |
 //! |---|---|
 //! | [`app`] | state; messages in, effects out |
-//! | [`talk`] | the case of a talk, the next call, and the answer to a question, saved as they are typed |
+//! | [`wrap_up`] | the call's case, follow-up call and field answer, autosaved while typing |
 //! | [`cases`] | the agent's own cases |
-//! | [`desk`] | the agent's present work, from the answer of `/v1/desk` |
-//! | [`keys`] | the table of keys |
-//! | [`draw`] | the screen |
-//! | [`words`] | texts in English and Chinese |
+//! | [`desk`] | the agent's current stage, derived from the `/v1/desk` response |
+//! | [`keys`] | key bindings |
+//! | [`draw`] | rendering |
+//! | [`i18n`] | UI strings in English and Chinese |
 
 mod app;
 mod cases;
@@ -43,15 +43,15 @@ use crate::limits;
 
 /// The screen is redrawn this often even without messages, because it shows times.
 const REDRAW_MS: i64 = 200;
-/// How long the end of the program waits for a command that is under way, such as the last note.
+/// How long to wait on exit for an in-flight command, such as the last note.
 const LAST_COMMAND: Duration = Duration::from_secs(1);
 
-/// Runs the screen until the agent or a signal ends it.
+/// Runs the TUI until the agent quits or a signal arrives.
 pub fn run(client: Client) -> Result<(), Failure> {
     if !io::stdin().is_terminal() || !io::stdout().is_terminal() {
         return Err(Failure::terminal("stdin or stdout is not a TTY"));
     }
-    // A command takes as long as the nodes need to agree, and a note may wait behind the one before.
+    // Commands need a longer timeout: they wait for the Raft commit, and a note may be queued behind the previous one.
     let commands = client.fork(limits::ANSWER_TIMEOUT)?;
     let broken = |error: io::Error| Failure::terminal(error.to_string());
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().map_err(broken)?;
@@ -60,7 +60,7 @@ pub fn run(client: Client) -> Result<(), Failure> {
     ended
 }
 
-/// Runs the screen. `client` reads, and `commands` gives commands.
+/// The event loop. `client` is used for reads, and `commands` for commands.
 async fn work(client: Client, commands: Client) -> io::Result<()> {
     let (to, mut messages) = mpsc::channel(limits::MESSAGES_MAX);
     let (told, mut events) = mpsc::channel(limits::MESSAGES_MAX);
@@ -108,7 +108,7 @@ async fn work(client: Client, commands: Client) -> io::Result<()> {
         if is_quiet && now() - drawn < REDRAW_MS {
             continue;
         }
-        // Several messages in a row are drawn once, after the last of them.
+        // Coalesces redraws: draws only once the message queue is empty.
         if messages.is_empty() {
             let mut hits = Vec::new();
             let draw = |frame: &mut ratatui::Frame<'_>| hits = draw::draw(frame, &app, look, now());
@@ -123,12 +123,12 @@ async fn work(client: Client, commands: Client) -> io::Result<()> {
     Ok(())
 }
 
-/// Milliseconds since 1970, by the clock of this machine.
+/// Unix time in milliseconds, by the local clock.
 fn now() -> i64 {
     Timestamp::now().as_millisecond()
 }
 
-/// The time zone of this machine; UTC if it does not say one.
+/// The local time zone, defaulting to UTC.
 fn zone() -> TimeZone {
     let of_link = || {
         let link = std::fs::read_link("/etc/localtime").ok()?;
@@ -147,12 +147,12 @@ fn input(event: Event) -> Option<Msg> {
         Event::Mouse(mouse) if mouse.kind == MouseEventKind::Down(MouseButton::Left) => {
             Some(Msg::Click(mouse.column, mouse.row))
         }
-        // A tick draws the screen in its new size.
+        // The next tick redraws the screen at its new size.
         Event::Resize(..) | Event::FocusGained | Event::FocusLost | Event::Mouse(_) => None,
     }
 }
 
-/// The stream of an agent's token has only what concerns the agent.
+/// The event stream for an agent's token carries only that agent's events, so each one triggers a refresh.
 fn heard(event: &news::Msg) -> Option<Msg> {
     match event {
         news::Msg::Attached(_) | news::Msg::Event(_) | news::Msg::Lost(_) => Some(Msg::Changed),
@@ -160,7 +160,7 @@ fn heard(event: &news::Msg) -> Option<Msg> {
     }
 }
 
-/// Sends the requests of an effect, and returns their result. Blocks.
+/// Sends an effect's requests and returns the result as a message. Blocks.
 fn perform(client: &Client, effect: Effect) -> Msg {
     match effect {
         Effect::Look => {
@@ -169,7 +169,7 @@ fn perform(client: &Client, effect: Effect) -> Msg {
         }
         Effect::Search(question) => Msg::Found(client.call(ops::faq_list().param("limit", 5).param("q", &question))),
         Effect::Products(call, words) => {
-            // A digit chooses one.
+            // At most nine, since a digit selects one.
             let request = ops::product_search().param("limit", 9).param("call", &call).param("q", &words);
             Msg::Products(call, words, client.call(request))
         }

@@ -1,5 +1,5 @@
-//! An agent writes more about a talk than the note: the case, the next call with the customer, and the answer to the
-//! question for a missing field. All of it is saved while it is typed, and stays here until the exchange has it.
+//! Wrap-up data other than the note: the case, the follow-up call, and the answer for a missing customer field. All of
+//! it is autosaved while typing, and kept locally until the server has stored it.
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -8,16 +8,16 @@ use strowger_api::{Action, Case, CaseRequest, Desk, DeskDraft, DeskProduct, Miss
 use super::words::{Language, Text};
 use crate::text;
 
-/// A text is sent when nothing was typed for so long.
+/// Text is autosaved after this pause in typing.
 const PAUSE_MS: i64 = 700;
-/// A text that was not taken is sent again after this time.
+/// The delay before a failed save is retried.
 const AGAIN_MS: i64 = 3_000;
-/// Bytes of a text; further letters are ignored. The exchange keeps a few more.
+/// Maximum text length in bytes, slightly below the server's limit.
 const TEXT_BYTES: usize = 250;
 const HOUR_MS: i64 = 3_600_000;
 const DAY_MS: i64 = 24 * HOUR_MS;
 
-/// The question for a missing field, or for one that may be old, and the answer so far.
+/// The prompt for a missing or unconfirmed field, and the answer so far.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FieldPrompt {
     pub field: MissingField,
@@ -27,7 +27,7 @@ pub struct FieldPrompt {
 }
 
 impl FieldPrompt {
-    /// The question for a field, with what is known so far. Nothing is saved before a letter was typed.
+    /// A prompt prefilled with the field's current value. Nothing is saved until the agent types.
     pub fn for_field(field: MissingField) -> Self {
         Self { text: field.value.clone().unwrap_or_default(), field, ..Self::default() }
     }
@@ -40,30 +40,29 @@ impl FieldPrompt {
 #[derive(Debug, Default)]
 pub struct WrapUpEditor {
     call: String,
-    /// The case that is opened or changed with the end of the talk.
+    /// The case to open or update when wrap-up is submitted.
     pub case: Option<CaseRequest>,
     pub next: Option<NextCall>,
-    /// The question that the agent has begun to answer.
+    /// The field prompt that the agent is answering.
     pub asked: Option<FieldPrompt>,
-    /// The place of the field that is being filled in, among those of the case.
+    /// The index of the case field that is being filled in.
     pub place: usize,
-    /// The products among which a digit chooses one for the lead.
+    /// The product search results to select from for the lead.
     pub products: Vec<DeskProduct>,
-    /// When case and next call are to be sent; `None` once they were.
+    /// When to autosave the case and follow-up call; `None` once sent.
     due: Option<i64>,
-    /// When the exchange has answered the last of them; far ahead while it has not. A desk that was asked for before
-    /// may lack something.
+    /// When the server acknowledged the last save; `i64::MAX` until it has. A desk requested before then may be stale.
     settled_at: i64,
 }
 
 impl WrapUpEditor {
-    /// Takes over what the exchange has about the talk on the desk, unless something newer is here. Returns the last
-    /// words about the talk before, if there is another one now. The desk was asked for at `began`.
+    /// Adopts the server's draft for the desk's call, unless the local one is newer. If the call has changed, returns
+    /// the commands that save the previous call's data. `requested_at` is when the desk was requested.
     pub fn sync_from(&mut self, desk: &Desk, is_typing: bool, began: i64) -> Vec<Action> {
         let call = desk.call.as_ref().map(|call| call.id.as_str());
         let call = call.unwrap_or_default();
         let mut last = Vec::new();
-        // The next question has its turn when the agent has left this one.
+        // Moves on to the next prompt once this one is saved and closed.
         self.asked.take_if(|asked| asked.is_saved && !is_typing);
         if call != self.call {
             last = self.flush();
@@ -77,7 +76,7 @@ impl WrapUpEditor {
         last
     }
 
-    /// The commands that save what has waited long enough.
+    /// The commands that save all changes whose debounce has elapsed.
     pub fn autosave(&mut self, now: i64) -> Vec<Action> {
         let is_due = |due: &mut i64| *due <= now;
         let draft = self.due.take_if(is_due).map(|_| self.draft());
@@ -100,7 +99,7 @@ impl WrapUpEditor {
         self.autosave(i64::MAX)
     }
 
-    /// Case and next call as they are kept until the talk ends.
+    /// The command that saves the case and follow-up call as a draft.
     fn draft(&self) -> Action {
         Action::EndTalk {
             call: self.call.clone(),
@@ -123,9 +122,9 @@ impl WrapUpEditor {
         });
     }
 
-    /// The commands that end the talk with all that is written about it. It stays here until the exchange has taken it.
+    /// The commands that submit the wrap-up. The data is kept locally until the server accepts it.
     pub fn submit(&mut self, outcome: Option<String>, note: Option<String>) -> Vec<Action> {
-        // The exchange may still have a case that was left out a moment ago, and would open it with the end.
+        // The server may still have a draft case that was just discarded, and would open it on submit.
         let is_left_out = self.case.is_none() && self.next.is_none() && self.settled_at == i64::MAX;
         let draft = is_left_out.then(|| self.draft());
         (self.due, self.settled_at) = (None, i64::MAX);
@@ -142,15 +141,15 @@ impl WrapUpEditor {
         draft.into_iter().chain([end]).collect()
     }
 
-    /// A command was answered. After a failure, the texts go on from here; `is_silence` if no node has answered.
+    /// Handles a command's result, and schedules a retry if needed. `is_unreachable` means that no node responded.
     pub fn on_response(&mut self, action: &Action, is_taken: bool, is_silence: bool, now: i64) {
         let again = (!is_taken && is_silence).then_some(now + AGAIN_MS);
         match action {
             Action::EndTalk { call, draft, .. } if *call == self.call => {
-                // Texts that were refused stay as they are here, so that they can be corrected.
+                // Rejected text is kept locally, so that it can be corrected.
                 self.settled_at = if is_taken { now } else { i64::MAX };
                 let has_any = self.case.is_some() || self.next.is_some();
-                // The exchange has refused the end, and not the draft.
+                // If the submit failed, the data is saved as a draft instead.
                 let refused = !is_taken && has_any && *draft != Some(true);
                 self.due = self.due.or(again).or(refused.then_some(now));
             }
@@ -165,7 +164,7 @@ impl WrapUpEditor {
         }
     }
 
-    /// The text of the case: the subject of a new one, or a note on one that is there already.
+    /// The subject of a new case, or the note on an existing one.
     pub fn case_text(&self) -> &str {
         let case = self.case.as_ref();
         let text = case.and_then(|case| match case.case {
@@ -187,7 +186,7 @@ impl WrapUpEditor {
         self.due = Some(now + PAUSE_MS);
     }
 
-    /// Writes down a field of the case; an empty text leaves it out.
+    /// Sets a case field. Empty text removes it.
     pub fn set_case_field(&mut self, name: String, text: String, now: i64) {
         let Some(case) = &mut self.case else {
             return;
@@ -212,19 +211,17 @@ impl WrapUpEditor {
         }
     }
 
-    /// Begins a case, or goes on with one.
     pub fn begin_case(&mut self, case: CaseRequest, now: i64) {
         self.case = Some(case);
         self.due = Some(now + PAUSE_MS);
     }
 
-    /// Writes no case about the talk after all.
     pub fn discard_case(&mut self, now: i64) {
         self.case = None;
         self.due = Some(now);
     }
 
-    /// Notes when the customer is to be called again: for the campaign of the talk, or for its case.
+    /// Schedules a follow-up call for the campaign task, or else for the case.
     pub fn schedule_follow_up(&mut self, desk: &Desk, at: String, now: i64) {
         if desk.tasks.task.is_some() {
             let next = self.next.take().unwrap_or_default();
@@ -235,7 +232,7 @@ impl WrapUpEditor {
         self.due = Some(now);
     }
 
-    /// Lets the outcome close the case of this talk as well, or not after all.
+    /// Toggles whether submitting the outcome also closes the call's case.
     pub fn toggle_close_case(&mut self, desk: &Desk, now: i64) {
         let known = match &self.case {
             Some(case) => case.case.clone(),
@@ -276,7 +273,7 @@ pub fn case_label(case: &Case) -> String {
     parts.join(": ")
 }
 
-/// The open cases of the customer: those that the talk is about come first.
+/// The customer's open cases, with those linked to the call first.
 pub fn open_cases(desk: &Desk) -> Vec<&Case> {
     let of_call = desk.call.iter().flat_map(|call| &call.cases);
     let of_card = desk.card.iter().flat_map(|card| &card.cases);
@@ -289,7 +286,7 @@ pub fn open_cases(desk: &Desk) -> Vec<&Case> {
     cases
 }
 
-/// The case of the talk that is there already, so that the outcome can close it.
+/// The call's existing case, which the outcome can close.
 pub fn existing_case(desk: &Desk) -> Option<String> {
     let draft = desk.draft.as_ref().and_then(|draft| draft.case.as_ref());
     if let Some(draft) = draft {
@@ -300,7 +297,7 @@ pub fn existing_case(desk: &Desk) -> Option<String> {
     of_task.or_else(|| Some(desk.call.as_ref()?.cases.first()?.id.to_string()))
 }
 
-/// The cases among which a digit chooses: a new one of each kind, and those that are open.
+/// The case options: a new case of each type, then the open cases.
 pub fn case_choices(desk: &Desk, language: Language) -> Vec<(String, CaseRequest)> {
     let new = Text::New.say(language);
     let kinds = desk.case_kinds.iter().map(|kind| {
@@ -314,7 +311,7 @@ pub fn case_choices(desk: &Desk, language: Language) -> Vec<(String, CaseRequest
     kinds.chain(open).collect()
 }
 
-/// Times on which people agree, each as the exchange reads it; the last one is typed.
+/// Preset follow-up times in the API's format. The last option is entered manually.
 pub fn follow_up_times(desk: &Desk, zone: &TimeZone) -> [(Text, Option<String>); 5] {
     let now = text::instant_ms(&desk.at).unwrap_or_default();
     let at = |ms: i64| Timestamp::from_millisecond(now + ms).unwrap_or_default();

@@ -1,5 +1,4 @@
-//! The whole screen of an agent on a drawn terminal, with an invented desk: its look at each size, and the
-//! effect of keys and mouse.
+//! Tests the agent TUI on an in-memory terminal with a fake desk: rendering at each size, and keyboard and mouse input.
 
 mod customer;
 mod typing;
@@ -20,7 +19,7 @@ use crate::text;
 /// 2026-12-24T06:32:07Z, in milliseconds.
 const NOW: i64 = 1_798_093_927_000;
 
-/// The commands that the exchange takes. The stage of the work leaves some of them out.
+/// The commands that the server accepts. The current stage hides some of them.
 const CAN: [&str; 18] = [
     "agent_sign_in",
     "agent_sign_out",
@@ -42,7 +41,7 @@ const CAN: [&str; 18] = [
     "outcome",
 ];
 
-/// The call of a known customer.
+/// A ringing call from a known customer.
 fn ringing() -> Value {
     let customer = json!({"id": "c1", "name": "王伟", "tier": "VIP", "tags": [],
         "fields": {"company": "北京朝阳区食品有限公司"}, "numbers": ["+861062345678"],
@@ -72,7 +71,7 @@ fn ringing() -> Value {
     })
 }
 
-/// The same desk with some other values.
+/// The ringing desk with some fields overridden.
 fn with(changes: Value) -> Value {
     let mut desk = ringing();
     let (desk_fields, changes) = (desk.as_object_mut(), changes.as_object().cloned());
@@ -86,7 +85,7 @@ fn in_call(state: &str) -> Value {
     with(json!({"state": "talking", "call": call}))
 }
 
-/// A talk that may be recorded.
+/// A connected call that can be recorded.
 fn recorded(state: Option<&str>) -> Value {
     let mut desk = in_call("talking");
     desk["call"]["recording"] = json!(state);
@@ -102,7 +101,7 @@ fn wrap_up() -> Value {
     desk
 }
 
-/// The end of the talk with an outcome, and with a case.
+/// The wrap-up submission with an outcome and an optional case.
 fn ended(outcome: &str, case: Option<CaseRequest>) -> Action {
     Action::EndTalk {
         call: "call_1".to_owned(),
@@ -143,7 +142,7 @@ impl Station {
         self.app.handle(read, self.now);
     }
 
-    /// Presses keys. Returns the commands that follow.
+    /// Presses keys and returns the resulting commands.
     fn keys(&mut self, letters: &str) -> Vec<Action> {
         let codes = letters.chars().map(|letter| match letter {
             '\n' => KeyCode::Enter,
@@ -333,7 +332,7 @@ fn blank_answers_the_own_phone_and_never_hangs_it_up() {
     assert!(station.screen(80, 24).join("\n").contains("Space ANSWER"));
     assert_eq!(station.keys(" "), [Action::Answer { call: call() }]);
     assert_eq!(station.keys("x"), [Action::CallHangup { call: call() }]);
-    // The phone was asked to pick up by itself, and some phones cannot do that.
+    // Auto-answer was requested, which some phones do not support.
     desk["can"] = json!(["call_hangup"]);
     station.read("127.0.0.1", desk);
     station.now += 10_000;
@@ -471,19 +470,19 @@ fn digits_lead_through_the_script() {
     let screen = station.screen(80, 24).join("\n");
     assert!(screen.contains("Your number?"), "{screen}");
 
-    // An answer that is lost with its node is sent again.
+    // An answer lost in a node failure is resent.
     let lost = Failure::NoNode { tried: String::new() };
     let lost = Msg::Given(vec![way(&["new"])], Err(lost));
     assert!(station.commands(lost).is_empty());
     station.now += 3_000;
     assert_eq!(station.commands(Msg::Tick), [way(&["new"])]);
-    // One with fewer answers may have come last.
+    // An older command with fewer answers may have been applied last.
     let older = Msg::Given(vec![way(&[])], Ok(()));
     assert_eq!(station.commands(older), [way(&["new"])]);
     let newest = Msg::Given(vec![way(&["new"])], Ok(()));
     assert!(station.commands(newest).is_empty());
 
-    // A program that was started anew goes on where the talk is.
+    // A restarted TUI resumes at the current step.
     desk["call"]["scripts"] = json!([{"script": "order", "answers": ["new"]}]);
     let mut station = Station::at(desk);
     let screen = station.screen(80, 24).join("\n");

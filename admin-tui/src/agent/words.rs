@@ -1,4 +1,4 @@
-//! The texts of the agent's screen, in English and in the words that the trade uses in Chinese.
+//! The agent TUI's strings, in English and in Chinese contact centre terminology.
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Language {

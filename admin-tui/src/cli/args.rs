@@ -1,4 +1,4 @@
-//! Commands and options of the command line.
+//! The CLI's commands and options.
 
 use std::path::PathBuf;
 
@@ -40,7 +40,7 @@ use super::voicemail::MailboxVerb;
 use crate::console::ConsoleArgs;
 use crate::render::Output;
 
-/// Heading of the options that every command takes.
+/// The help heading for options that every command takes.
 pub const EVERYWHERE: &str = "Global options";
 
 /// Command-line client for the Strowger PBX and contact centre.
@@ -79,7 +79,7 @@ pub struct Args {
     pub verb: AnyVerb,
 }
 
-/// The families of commands.
+/// The top-level command groups.
 #[derive(Debug, Subcommand)]
 pub enum Verb {
     /// Log in to a cluster and save the credentials for this user
@@ -408,7 +408,7 @@ pub enum Verb {
     },
     /// Open the real-time supervisor console
     Console(ConsoleArgs),
-    /// A verb of any family that is derived from its API operation.
+    /// A subcommand of any group that is derived from its API operation.
     #[command(skip)]
     Derived(Invocation),
 }

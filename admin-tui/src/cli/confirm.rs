@@ -1,4 +1,4 @@
-//! Asks at the terminal before something that nobody can take back.
+//! Confirmation prompts for irreversible actions.
 
 use std::io::{self, BufRead, IsTerminal, Read};
 
@@ -30,7 +30,7 @@ pub fn deletion(yes: bool, question: &str) -> Result<(), Failure> {
     Err(Failure::usage("the deletion was not confirmed", "add --yes"))
 }
 
-/// The customer with an id, or those with a number, as somebody recognises them.
+/// Lists the ID, name and numbers of the matching customers, for a confirmation prompt.
 pub fn describe_customers(session: &Session, customer: Option<&str>, number: Option<&str>) -> Result<String, Failure> {
     let found: Vec<Value> = match customer {
         Some(id) => vec![session.client.call(ops::customer_show(id).json())?],

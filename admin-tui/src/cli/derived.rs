@@ -36,7 +36,7 @@ enum Print {
     Shaped(&'static Shape),
     /// As a fixed confirmation, in every output format.
     Line(&'static str),
-    /// As its `count`, followed by this word.
+    /// As its `count`, followed by this label.
     Count(&'static str),
     With(fn(&Session, Value) -> Result<Exit, Failure>),
 }

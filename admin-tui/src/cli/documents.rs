@@ -1,4 +1,4 @@
-//! The documents name no command of `strowger` that it does not know.
+//! Checks that every `strowger` command in the docs parses.
 
 use clap::error::ErrorKind;
 use strowger_tests::commands;

@@ -32,9 +32,9 @@ pub enum ImportKind {
 #[derive(Clone, Debug, PartialEq)]
 pub struct ImportRun {
     pub kind: ImportKind,
-    /// Its command line arguments.
+    /// Command-line arguments.
     pub arguments: Vec<String>,
-    /// Stops it before the next batch.
+    /// Stops the import before the next batch.
     pub cancel: CancelFlag,
     /// The hash of the previewed file.
     pub digest: FileDigest,
@@ -66,17 +66,17 @@ impl PartialEq for CancelFlag {
 #[derive(Clone, Debug, PartialEq)]
 pub struct ColumnPreview {
     pub heading: String,
-    /// The field that it is mapped to.
+    /// The field that the column is mapped to.
     pub field: Option<String>,
-    /// Its first values.
+    /// Values from the first rows.
     pub sample: Vec<String>,
 }
 
 #[derive(Debug)]
 pub enum ImportEvent {
-    /// A pass over a table with these columns and this many rows begins.
+    /// Start of a pass over the table, with its columns and row count.
     Pass(Vec<ColumnPreview>, u64),
-    /// The rows done in this pass.
+    /// Rows processed in this pass.
     Rows(u64),
     /// A warning, or a rejected row.
     Note(String),
@@ -94,7 +94,7 @@ thread_local! {
     static OBSERVER: RefCell<Option<Observer>> = const { RefCell::new(None) };
 }
 
-/// Runs an import to its end. Rejected rows are not a failure.
+/// Runs an import to completion. Rejected rows are not a failure.
 pub fn run(client: &Client, import: ImportRun, on_event: impl Fn(ImportEvent) + 'static) -> Result<(), Failure> {
     let session = Session { client: client.clone(), output: Output::Json };
     OBSERVER.set(Some(Observer { on_event: Box::new(on_event), cancel: import.cancel, digest: import.digest }));

@@ -1,5 +1,5 @@
-//! Lists that can be filtered, sorted and watched: `strowger queue|agent|call|cdr list` with filters of their
-//! own, and the others by any text.
+//! Filtering, sorting and watching of lists. `strowger queue|agent|call|cdr list` have dedicated filters; the others
+//! match free text.
 
 use std::cmp::Ordering;
 use std::io::{self, IsTerminal};
@@ -14,7 +14,7 @@ use crate::limits;
 use crate::render::{self, Shape, shape};
 use crate::text::{natural_key, sanitise};
 
-/// The order of a list, and how long it is shown.
+/// Sort and watch options.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct ListDisplayArgs {
     /// Sort by a column, such as STATE; -STATE sorts in descending order
@@ -25,7 +25,7 @@ pub struct ListDisplayArgs {
     pub watch: bool,
 }
 
-/// Selects the rows of a list that has no filters of its own.
+/// Options of a list without dedicated filters.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct GenericListArgs {
     /// Only rows containing this text
@@ -53,11 +53,11 @@ impl TimeRange {
     }
 }
 
-/// The states that a word means.
+/// The states that a `--state` value matches.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StateFilter(Vec<&'static str>);
 
-/// States of agents; behind each the word that screens have for it, if that is another one.
+/// Agent states, each with its console label if that differs.
 const OF_AGENTS: [(&str, &str); 8] = [
     ("ready", "free"),
     ("offered", "ringing"),
@@ -69,7 +69,7 @@ const OF_AGENTS: [(&str, &str); 8] = [
     ("signed_out", ""),
 ];
 
-/// The same of calls.
+/// Call states, each with its console label if that differs.
 const OF_CALLS: [(&str, &str); 12] = [
     ("queued", "waiting"),
     ("offered", "ringing"),
@@ -93,7 +93,7 @@ fn call_state(typed: &str) -> Result<StateFilter, String> {
     states(&OF_CALLS, typed)
 }
 
-/// The states that somebody means, also by the words of the screens and with other signs between them.
+/// Parses a state by API name or console label, ignoring case and separator style.
 fn states(all: &[(&'static str, &'static str)], typed: &str) -> Result<StateFilter, String> {
     let wanted = typed.trim().to_lowercase().replace(['-', ' '], "_");
     let meant = all.iter().filter(|(word, shown)| *word == wanted || *shown == wanted);
@@ -106,7 +106,7 @@ fn states(all: &[(&'static str, &'static str)], typed: &str) -> Result<StateFilt
 }
 
 impl StateFilter {
-    /// True for an item in one of these states.
+    /// Whether the item is in one of these states.
     fn has(&self, item: &Value) -> bool {
         item["state"].as_str().is_some_and(|own| self.0.contains(&own))
     }
@@ -174,31 +174,31 @@ pub fn calls(session: &Session, asked: &CallListArgs) -> Result<Exit, Failure> {
         let is_in = asked.state.as_ref().is_none_or(|state| state.has(one));
         is_in && asked.number.as_ref().is_none_or(has)
     };
-    // The exchange knows what people mean by a name.
+    // The server resolves names and prefixes.
     let query = [("queue", asked.queue.clone()), ("agent", asked.agent.clone()), ("client", asked.client.clone())];
     list(session, (ops::call_list().params(&query).target(), &shape::CALL), &asked.order, is_meant)
 }
 
-/// Lists what is at a path.
+/// Prints the list at an API path, filtered by `--find`.
 pub fn list_generic(session: &Session, list_at: (&str, &Shape), asked: &GenericListArgs) -> Result<Exit, Failure> {
     let wanted = asked.find.as_ref().map(|text| text.to_lowercase());
     let is_meant = |one: &Value| wanted.as_ref().is_none_or(|text| stands_in(one, text));
     list(session, list_at, &asked.order, is_meant)
 }
 
-/// A list that the exchange gives in pages.
+/// A paginated list request.
 pub struct PagedList<'a> {
     /// The request, with its filters.
     pub request: Request<Vec<Value>>,
-    /// The field of a row that `after` names.
+    /// The row field used as the `after` cursor.
     pub cursor: &'a str,
-    /// The last row that was read before.
+    /// Cursor to start after.
     pub after: Option<String>,
-    /// The most rows wanted.
+    /// Maximum number of rows.
     pub limit: Option<usize>,
 }
 
-/// Prints a list that comes in pages, and says if it has more rows than were wanted.
+/// Prints a paginated list, and warns if it was truncated.
 pub fn print_paged(session: &Session, list: PagedList<'_>, shape: &Shape) -> Result<Exit, Failure> {
     let most = list.limit.unwrap_or(limits::RECORDS_USUAL);
     let cursor = |rows: &[Value]| {
@@ -207,7 +207,7 @@ pub fn print_paged(session: &Session, list: PagedList<'_>, shape: &Shape) -> Res
     };
     let mut rows: Vec<Value> = Vec::new();
     let has_more = loop {
-        // One more than is wanted shows whether there are more.
+        // Request one extra row to detect truncation.
         let part = (most - rows.len()).min(limits::RECORDS_PAGE - 1) + 1;
         let after = cursor(&rows).or_else(|| list.after.clone());
         let request = list.request.clone().params(&[("after", after)]);
@@ -229,8 +229,8 @@ pub fn print_paged(session: &Session, list: PagedList<'_>, shape: &Shape) -> Res
     exit
 }
 
-/// Says on stderr that a list has more rows than were printed, and how to get them. Programs that asked for a number
-/// of rows know that there may be more.
+/// Warns on stderr that a list was truncated, and how to get the rest. CSV and JSON output with an explicit limit gets
+/// no warning.
 pub fn warn_truncated(output: render::Output, limit: Option<usize>, next: &str) {
     let most = limit.unwrap_or(limits::RECORDS_USUAL);
     match (output, limit) {
@@ -245,7 +245,7 @@ pub fn warn_truncated(output: render::Output, limit: Option<usize>, next: &str) 
     }
 }
 
-/// True if a value has this text, which is in small letters.
+/// Whether any nested value contains `text`, which must be lower case.
 fn stands_in(value: &Value, text: &str) -> bool {
     match value {
         Value::Null => false,
@@ -256,7 +256,7 @@ fn stands_in(value: &Value, text: &str) -> bool {
     }
 }
 
-/// True if two numbers may be the same, one of them written without the codes before it.
+/// Whether two numbers match, allowing one to omit the country or area code.
 fn same(one: &str, other: &str) -> bool {
     let bare = |number: &str| {
         let digits: String = number.chars().filter(|one| !" -/()".contains(*one)).collect();
@@ -283,7 +283,7 @@ pub(crate) fn list(
     })
 }
 
-/// A list as text. Where people often look for something else, an empty one says where that is.
+/// Renders a list. An empty phone list points to `registration list`, which is often what the user wants.
 fn text_of(output: render::Output, (path, shape): (&str, &Shape), items: &[Value]) -> String {
     let text = render::list(output, shape, items);
     if path == ops::phone_list::OPERATION.path && items.is_empty() && output == render::Output::Table {
@@ -294,8 +294,8 @@ fn text_of(output: render::Output, (path, shape): (&str, &Shape), items: &[Value
     text
 }
 
-/// Prints a text, again and again if it is watched. Then a node may fail in between: the next text comes
-/// from another one.
+/// Prints the text once, or repeatedly with `--watch`. A failed refresh does not end the watch, since another node may
+/// serve the next one.
 pub fn print_or_watch(
     order: &ListDisplayArgs,
     mut text: impl FnMut() -> Result<String, Failure>,
@@ -311,11 +311,11 @@ pub fn print_or_watch(
             Ok(text) => text.clone(),
             Err(failure) => render::failure(render::Output::Table, failure),
         };
-        // Clears the screen, and begins at its top.
+        // Clear the screen and home the cursor.
         let before = if is_screen { "\u{1b}[H\u{1b}[2J" } else { "" };
         let printed = render::write_stdout(&format!("{before}{text_now}"));
         if printed.is_err() {
-            // The reader has ended, as `| head` does.
+            // The pipe was closed, for example by `| head`.
             return Ok(Exit::Done);
         }
         sleep(limits::WATCH_PAUSE);
@@ -324,7 +324,7 @@ pub fn print_or_watch(
 }
 
 impl ListDisplayArgs {
-    /// The field that the list is sorted by, and whether the last come first.
+    /// The sort field (`None` for an unknown column), and whether the order is descending.
     fn field(&self, shape: &Shape) -> Option<(Option<&'static str>, bool)> {
         let wanted = self.sort.as_deref()?;
         let (wanted, is_reverse) = match wanted.strip_prefix('-') {
@@ -339,7 +339,7 @@ impl ListDisplayArgs {
         Some((field, is_reverse))
     }
 
-    /// Refuses a column that the list does not have.
+    /// Rejects an unknown sort column.
     pub fn check(&self, shape: &Shape) -> Result<(), Failure> {
         let Some((None, _)) = self.field(shape) else {
             return Ok(());
@@ -351,7 +351,7 @@ impl ListDisplayArgs {
         ))
     }
 
-    /// Sorts items. Those without a value come last; equal ones stay as they were.
+    /// Stable sort, with nulls last.
     pub fn apply(&self, shape: &Shape, items: &mut [Value]) {
         let Some((Some(field), is_reverse)) = self.field(shape) else {
             return;
@@ -364,7 +364,7 @@ impl ListDisplayArgs {
     }
 }
 
-/// Turns a table's lexicographic order into natural order. Any other order has a meaning, and stays.
+/// Converts a table's lexicographic order to natural order. Any other order is meaningful and is preserved.
 pub fn sort_names(output: render::Output, shape: &Shape, items: &mut [Value]) {
     let Some(&(_, field)) = shape.table.first() else {
         return;
@@ -470,7 +470,7 @@ mod tests {
             ("telco", true),
             ("30", true),
             ("2.5", true),
-            // Names of fields are no texts of a row.
+            // Field names and nulls are not searched.
             ("address", false),
             ("null", false),
         ] {

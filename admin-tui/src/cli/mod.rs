@@ -1,4 +1,4 @@
-//! The operator's commands: a folder per domain, with a file per family of verbs.
+//! The CLI commands: a directory per domain, and a file per command group.
 
 mod acd;
 mod args;
@@ -73,7 +73,7 @@ pub struct Session {
     output: Output,
 }
 
-/// Runs the command line; prints its answer or its failure.
+/// Runs a command line and prints its result or error.
 pub fn main(line: impl Iterator<Item = OsString>) -> Exit {
     clap_complete::CompleteEnv::with_factory(help::command).var(completions::VARIABLE).complete();
     let line: Vec<OsString> = line.collect();
@@ -123,14 +123,14 @@ fn run(mut args: Args, line: &[OsString], matches: &ArgMatches) -> Result<Exit, 
         let _ = client.set(session.client.clone());
         Ok(session)
     });
-    // The answer is out already.
+    // The output is already printed, so discovery does not delay it.
     if let (Ok(_), Some(client)) = (&done, client.get()) {
         nodes::discover_if_stale(client);
     }
     done
 }
 
-/// Carries out a command. Some need no `session`, since there may be no cluster yet.
+/// Dispatches a command. `session` is lazy, since some commands run before a cluster exists.
 fn carry_out(
     verb: Verb,
     (output, given): (Output, &CredentialFiles),
@@ -214,7 +214,7 @@ fn carry_out(
     }
 }
 
-/// Finds token and certificate, and prepares the way to the nodes at `api`.
+/// Loads the token and CA certificate, and creates a client for the nodes at `api`.
 fn session(api: &[String], given: &CredentialFiles, (output, timeout): (Output, Duration)) -> Result<Session, Failure> {
     let files = given.clone().with_defaults(api);
     let access = Access::read(api, files.token.as_deref(), files.ca.as_deref())?;
@@ -223,7 +223,7 @@ fn session(api: &[String], given: &CredentialFiles, (output, timeout): (Output, 
     Ok(Session { client, output })
 }
 
-/// How long a command waits for an answer.
+/// The request timeout for a command.
 fn patience(verb: &Verb) -> Duration {
     match verb {
         Verb::Site { verb: SiteVerb::Apply { .. } | SiteVerb::Check { .. } }
@@ -254,14 +254,14 @@ impl Session {
         self.sorted(shape, self.client.call(request.json_items())?)
     }
 
-    /// Prints items; a table has names in natural order and times in the site's time zone.
+    /// Prints items. Tables are sorted by name in natural order, with times in the site's time zone.
     fn sorted(&self, shape: &render::Shape, mut items: Vec<Value>) -> Result<Exit, Failure> {
         listing::sort_names(self.output, shape, &mut items);
         self.localise(shape, &mut items);
         self.rows(shape, &items)
     }
 
-    /// Prints items as they are.
+    /// Prints items without sorting or localising them.
     fn rows(&self, shape: &render::Shape, items: &[Value]) -> Result<Exit, Failure> {
         self.print(&render::list(self.output, shape, items))
     }
@@ -270,7 +270,7 @@ impl Session {
         self.one(shape, &self.client.call(request.json())?)
     }
 
-    /// Gives times the site's clock if people are to read them. Programs get UTC.
+    /// Converts times to the site's time zone for tables. Machine-readable output stays in UTC.
     fn localise(&self, shape: &render::Shape, items: &mut [Value]) {
         if self.output != Output::Table || !items.iter().any(|item| shape.has_times(item)) {
             return;
@@ -279,7 +279,7 @@ impl Session {
         items.iter_mut().for_each(|item| render::localise(item, &zone));
     }
 
-    /// The time zone of the site. Without an answer times stay in UTC, and say so.
+    /// The site's time zone, falling back to UTC if the request fails.
     fn zone(&self) -> TimeZone {
         self.try_zone().unwrap_or(TimeZone::UTC)
     }
@@ -381,7 +381,7 @@ fn failed(output: Output, failure: &Failure) -> Exit {
     failure.exit()
 }
 
-/// Converts an error of clap to one line.
+/// Converts a clap error to a one-line usage failure.
 fn misused(error: &clap::Error) -> Failure {
     let text = error.to_string();
     let what: Vec<&str> = text
@@ -407,7 +407,7 @@ fn misused(error: &clap::Error) -> Failure {
     }
 }
 
-/// The usage of a command without the options that every command has: they hide what it needs itself.
+/// Removes the global options from a usage line, where they would obscure the command's own arguments.
 fn own_usage(usage: &str) -> String {
     let command = Args::command();
     let everywhere = command.get_arguments().filter(|one| one.is_global_set());
@@ -429,8 +429,7 @@ fn own_usage(usage: &str) -> String {
     words.join(" ")
 }
 
-/// True if the command line asks for JSON. It is searched word by word, because it cannot be
-/// parsed.
+/// True if the command line requests JSON. It scans the raw arguments, because parsing has failed.
 fn wants_json(line: &[OsString]) -> bool {
     line.iter().any(|word| word == "--output=json" || word == "-ojson" || word == "--json")
         || line.windows(2).any(|pair| (pair[0] == "--output" || pair[0] == "-o") && pair[1] == "json")

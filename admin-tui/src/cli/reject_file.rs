@@ -25,7 +25,7 @@ pub struct Rejects {
 }
 
 impl Rejects {
-    /// For `FILE.rejected.csv`.
+    /// Writes to `FILE.rejected.csv`.
     pub fn new(args: &TableArgs, table: &Table) -> Self {
         Self::numbered(args, table, 1)
     }
@@ -71,7 +71,7 @@ impl Rejects {
         }
     }
 
-    /// Rejects those of `rows` whose lines are listed, each once.
+    /// Rejects each of `rows` whose line appears in `listed`, at most once.
     pub fn add_listed(&mut self, rows: &[Row], listed: &[CustomerReject]) {
         let reasons: BTreeMap<u64, &str> = listed.iter().rev().map(|one| (one.line, one.reason.as_str())).collect();
         for row in rows {
@@ -106,7 +106,7 @@ impl Rejects {
         writer.flush()
     }
 
-    /// Names the reject file, or removes that of an earlier run. Any rejected row makes the exit code 1.
+    /// Reports the reject file, or removes a stale one from an earlier run. Any rejected row makes the exit code 1.
     pub fn finish(self) -> Result<Exit, Failure> {
         match (&self.path, self.count) {
             (Some(path), 0) if path.exists() => fs::remove_file(path).map_err(|error| Failure::CustomerFile {

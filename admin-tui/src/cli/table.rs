@@ -1,4 +1,4 @@
-//! What all imports share: their options, the column report, progress and validation.
+//! Shared import support: options, the column report, progress and validation.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -19,7 +19,7 @@ use crate::limits;
 use crate::render::{Output, Shape, shape};
 use crate::text::sanitise;
 
-/// Bytes of text after which a batch is sent. With one more row and JSON escapes, it still fits a request.
+/// Batch size threshold in bytes of text. With one more row and JSON escapes, a batch still fits in a request.
 const BATCH_BYTES: usize = 1 << 20;
 
 /// A table to import.
@@ -62,7 +62,7 @@ impl TableArgs {
     /// The reader's options, with the site's locale.
     pub(super) fn options(&self, session: &Session, notation: &NotationArgs) -> Result<Options, Failure> {
         let site: Value = match session.client.call(ops::cluster_show().json()) {
-            // An agent may import cases, but not read this. On older nodes, the session has no locale.
+            // Agents may import cases but cannot read the cluster status. On older nodes, the session has no locale.
             Err(failure) if failure.status() == Some(403) => {
                 session.client.call(ops::session_show().json()).unwrap_or_default()
             }
@@ -135,7 +135,7 @@ impl TableArgs {
     }
 }
 
-/// A reader's error as a failure with this code.
+/// Converts a table reader error into a `Failure` with this code.
 pub fn failure(code: &str, file: &Path, error: Error) -> Failure {
     let problem = Problem {
         code: code.to_owned(),
@@ -146,7 +146,7 @@ pub fn failure(code: &str, file: &Path, error: Error) -> Failure {
     Failure::Answered { exit: Exit::InvalidFile, status: None, problem }
 }
 
-/// Prints how the table was understood.
+/// Prints how the table's columns were mapped.
 pub fn report(table: &Table) {
     for line in table.report() {
         note!("{}", sanitise(&line));
@@ -191,7 +191,7 @@ pub(super) fn send<T: DeserializeOwned, B: Serialize>(
     }
 }
 
-/// The rows that a node finds invalid. Nothing is stored.
+/// Validates rows on a node without storing them, and returns the rejects.
 pub(super) fn check(session: &Session, rows: &ImportCheck) -> Result<Vec<CustomerReject>, Failure> {
     send(session, &ops::import_check(), rows)
 }
@@ -216,7 +216,7 @@ pub(super) fn end_dry_run(session: &Session, table: &Table, rejects: Rejects) ->
     end_dry_run_with(session, table, rejects, json!({}))
 }
 
-/// The same, with an importer's own counts in the JSON object.
+/// Like `end_dry_run`, with importer-specific counts in the JSON object.
 pub(super) fn end_dry_run_with(
     session: &Session,
     table: &Table,

@@ -20,7 +20,7 @@ pub(super) fn new_key() -> String {
 }
 
 impl Client {
-    /// Resends to each node in turn, starting after `failed`. `None` if that is unsafe or brings no definite response.
+    /// Resends to each node in turn, starting after `failed`. `None` if that is unsafe or yields no definite response.
     pub(super) fn retry(
         &self,
         failed: usize,
@@ -36,6 +36,7 @@ impl Client {
             std::thread::sleep(limits::RETRY_PAUSE);
             match self.idempotency_window(endpoint) {
                 None => unreachable += 1,
+                // The cluster may have forgotten the key, so a retry could repeat the write.
                 Some(window) if window < began.elapsed() => break,
                 Some(_) => match send(endpoint) {
                     Ok((429 | 503 | 504, _)) | Err(_) => unreachable = 0,
@@ -61,7 +62,7 @@ impl Client {
         Err(Failure::refused("SW0604", &what, "upgrade all nodes first"))
     }
 
-    /// How far back the cluster knows keys, which is zero before feature level 3. `None` if the node is unavailable.
+    /// How long the cluster retains idempotency keys; zero before feature level 3. `None` if the node is unavailable.
     fn idempotency_window(&self, endpoint: &Endpoint) -> Option<Duration> {
         let mut request = self.agent.get(&endpoint.url(ops::node_addresses::OPERATION.path));
         if let Some(token) = &self.access.token {

@@ -1,5 +1,5 @@
-//! Acts on the selected thing. An act is planned first: it is carried out at once if it can be taken back
-//! and harms nobody; otherwise the user is asked.
+//! Actions on the selected row. Each is planned first: a harmless, reversible action runs immediately, and any other
+//! asks for confirmation.
 
 mod agent;
 mod alarm;
@@ -31,13 +31,13 @@ use super::words::english;
 use crate::error::Failure;
 use crate::text;
 
-/// A priority above all others; the exchange cuts it to the highest there is.
+/// The highest priority; the server clamps it to its maximum.
 const FIRST: i64 = i64::MAX;
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum WriteRequest {
     Command(Action),
-    /// The method, target and body of another request.
+    /// Method, target and body of any other request.
     Request(&'static str, String, Value),
     /// A generic action, whose response is shown.
     Operation(Box<OperationRequest>),
@@ -55,10 +55,10 @@ impl WriteRequest {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct UserAction {
-    /// The deed in the language of the user.
+    /// Translated description.
     pub what: String,
     pub order: WriteRequest,
-    /// The request that takes it back, if there is one.
+    /// The request that reverses it, if any.
     pub back: Option<WriteRequest>,
 }
 
@@ -71,25 +71,25 @@ impl UserAction {
 
 /// The effect of a key.
 pub(super) enum Plan {
-    /// It is done at once.
+    /// Run immediately.
     Now(UserAction),
-    /// It is done after a yes.
+    /// Run after confirmation.
     Sure(UserAction),
-    /// A bulk action is previewed.
+    /// Preview a bulk action.
     Bulk(Box<bulk::BulkRun>),
-    /// Something has to be known first.
+    /// Prompt for input first.
     Ask(InputPrompt),
-    /// A generic action starts.
+    /// Start a generic action.
     Invoke(Box<Invocation>),
-    /// This is opened.
+    /// Open this target.
     Show(Target),
-    /// This form is opened.
+    /// Open this form.
     Fill(Box<super::form::Form>),
-    /// A form is loaded or saved.
+    /// Run a form's background job.
     Form(super::form::job::Job),
-    /// A link to the recording of this call is made.
+    /// Create a link to this call's recording.
     Link(String),
-    /// It is not possible, for this reason.
+    /// Refuse, with this reason.
     No(String),
 }
 
@@ -104,7 +104,7 @@ fn deed(what: String, action: Action, back: Option<Action>) -> UserAction {
     UserAction::new(&what, WriteRequest::Command(action), back)
 }
 
-/// True for a command that is carried out only after a yes, also if it takes another one back.
+/// Whether a command needs confirmation even as an undo.
 fn is_harmful(order: &WriteRequest) -> bool {
     matches!(
         order,
@@ -115,7 +115,7 @@ fn is_harmful(order: &WriteRequest) -> bool {
 }
 
 impl App {
-    /// Begins what a key stands for that needs a thing or an answer.
+    /// Handles a key action that needs a target or user input.
     pub(super) fn plan_for(&mut self, act: ConsoleKeyAction, now: Instant) -> Vec<Effect> {
         let plan = match act {
             ConsoleKeyAction::Command => Plan::Ask(self.palette(now)),
@@ -163,7 +163,7 @@ impl App {
         Vec::new()
     }
 
-    /// Goes on after a key in a question.
+    /// Handles the result of a key press in a prompt.
     pub(super) fn on_reply(&mut self, reply: PromptReply, now: Instant) -> Vec<Effect> {
         let (answer, place) = match reply {
             PromptReply::NotYet => return Vec::new(),
@@ -201,7 +201,7 @@ impl App {
         if let Some(run) = self.marks.undo.clone() {
             return self.follow(Plan::Bulk(run));
         }
-        // After a while nobody remembers what that was.
+        // Confirm an undo once the action has left the status line.
         let is_forgotten = self.recent_action(now).is_none();
         let last = self.last.take();
         let back = last.as_ref().and_then(|last| last.back.clone());
@@ -213,7 +213,7 @@ impl App {
         let is_harmful = is_harmful(&back) || is_forgotten;
         let undoing = UserAction::new(&what, back, None);
         if is_harmful {
-            // After a no, it can still be taken back.
+            // Keep it undoable in case the user declines.
             self.last = Some(last);
             return self.follow(Plan::Sure(undoing));
         }
@@ -276,7 +276,7 @@ impl App {
         Plan::No(self.translations().translate(why).to_owned())
     }
 
-    /// Translates texts that have the target's name in the place of `{placeholder}`.
+    /// Returns a closure that translates a text and substitutes the target's name for `{placeholder}`.
     fn formatter(&self, placeholder: &'static str, target: &Target) -> impl Fn(&str) -> String {
         let name = target_name(&self.model, target);
         move |text| self.translations().format(text, &[(placeholder, &name)])
@@ -353,7 +353,7 @@ impl App {
         }
     }
 
-    /// Plans what the user hears at a phone. The phone is asked for once.
+    /// Plans an action on the user's phone, prompting for the extension the first time.
     fn at_phone(&self, wanted: PhoneAction) -> Plan {
         let words = self.translations();
         let Some(at) = self.phone.clone() else {
@@ -371,7 +371,7 @@ impl App {
                 let who = name(TargetKind::Call, &call);
                 let what = words.format(text, &[("at", at.as_str()), ("call", who.as_str())]);
                 let action = Action::CallListen { call, at, mode: Some(mode.to_owned()), whisper_to: None };
-                // The agent is let go, and the customer may hear the user.
+                // The customer will hear the supervisor, and a takeover drops the agent.
                 let is_heard = matches!(mode, "join" | "take_over");
                 Plan::confirm_if(is_heard, deed(what, action, None))
             }
@@ -427,12 +427,11 @@ impl App {
         }
     }
 
-    /// Asks for the agent at whose phone somebody outside is called: one who is free, and serves the queue if there is
-    /// one.
+    /// Prompts for the extension to dial out from, offering ready agents who serve `queue`, if given.
     fn plan_to_dial(&self, who: &str, to: Option<String>, queue: Option<&str>) -> Plan {
         let with = |text: &str| self.translations().format(text, &[("who", who)]);
         let Some(to) = to else {
-            // Only callers who gave up have a queue here.
+            // Only abandoned callers have a queue here.
             return self.plan_no_route(who, queue.is_none());
         };
         let items = self.agents(
@@ -451,7 +450,7 @@ impl App {
         self.model.customer(id)?.numbers.first().cloned()
     }
 
-    /// Opens a thing about which too little is known yet for a deed. The same key works there.
+    /// Opens a target to load the details that an action needs. The same key then works on its page.
     fn plan_to_know(&self, target: &Target) -> Plan {
         let open = self.opened.last().map(|page| &page.target);
         if open == Some(target) {
@@ -541,7 +540,7 @@ impl App {
         }
     }
 
-    /// Plans what an answer was needed for.
+    /// Plans the action that a prompt's answer completes.
     fn answered(&self, then: PromptPurpose, answer: String) -> Plan {
         let words = self.translations();
         let name = |kind, id: &str| target_name(&self.model, &Target::new(kind, id));
@@ -579,7 +578,7 @@ impl App {
                     unreachable: None,
                     no_answer_s: None,
                 };
-                // An empty answer is easily given, and nobody remembers the numbers.
+                // Confirm, because an empty answer is easy to submit by accident and the cleared numbers are lost.
                 Plan::confirm_if(ends_all, deed(what, action, None))
             }
             PromptPurpose::Give(message) => {
@@ -633,7 +632,7 @@ impl App {
         }
     }
 
-    /// Agents as answers, those first who have been in their state for the longest time.
+    /// Agents as prompt choices, longest in their current state first.
     fn agents(&self, is_meant: impl Fn(&Agent) -> bool, value: impl Fn(&Agent) -> String) -> Vec<PromptChoice> {
         let agents = self.model.agents.iter().filter(|one| is_meant(one));
         let mut agents: Vec<_> = agents.collect();

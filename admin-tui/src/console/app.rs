@@ -1,5 +1,5 @@
-//! The console's state and its changes. Messages go in, effects come out. No terminal, socket or
-//! clock is used here, so tests can drive all of it.
+//! The console's state machine: messages in, effects out. It uses no terminal, socket or clock, so tests can drive all
+//! of it.
 
 mod position;
 
@@ -35,18 +35,18 @@ use crate::endpoint::Endpoint;
 use crate::error::Failure;
 use crate::limits;
 
-/// For so long the screen says what was done last.
+/// How long the status line shows the last action.
 const DONE_SHOWN: Duration = Duration::from_secs(15);
 
-/// The present meaning of keys.
+/// The input mode, which determines how keys are handled.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Mode {
     /// Keys are commands.
     Browse,
-    /// Letters go into the filter.
+    /// Keys edit the filter.
     Filter,
     Help,
-    /// Something harmful waits for y or n.
+    /// A disruptive action awaits confirmation.
     Confirm(Box<UserAction>),
     Bulk(Box<BulkRun>),
     Ask(InputPrompt),
@@ -55,7 +55,7 @@ pub enum Mode {
     Page(super::page::Page),
     /// An invitation link or generated passwords are shown.
     Credentials(Vec<String>),
-    /// This link to a recording is shown.
+    /// A recording link is shown.
     Link(String),
 }
 
@@ -65,37 +65,35 @@ pub enum Msg {
     Mouse(MouseEvent),
     Paste(String),
     Resize,
-    /// A request was answered by the node with this URL.
+    /// A fetch response, with the node that served it.
     Answered(Box<TopicResponse>, Endpoint),
-    /// A request was not answered.
     Missed(Topic, Failure),
-    /// A deed was answered.
+    /// The result of a user action.
     Outcome(Box<UserAction>, Result<(), Failure>),
     /// A site edit has produced this version; its outcome follows.
     SiteVersion(u64),
-    /// A generic action was answered.
+    /// The result of a generic action.
     Invoked(Box<UserAction>, Result<serde_json::Value, Failure>),
-    /// A link to a recording was made, or refused.
+    /// The result of creating a recording link.
     Linked(Result<String, Failure>),
     /// A form's request has finished.
     Form(Box<Result<Outcome, Failure>>),
-    /// The event stream of this node is open.
+    /// The event stream to this node is open.
     Attached(Endpoint),
     Event(Box<Event>),
-    /// The event stream was lost.
     Lost(String),
     Tick,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Effect {
-    /// Send a request.
+    /// Fetch a topic.
     Ask(FetchRequest),
-    /// Carry out a deed.
+    /// Send a user action.
     Do(Box<UserAction>),
     /// Load or save a form.
     Form(Job),
-    /// Make a link to the recording of this call.
+    /// Create a link to this call's recording.
     Link(String),
     /// Put this text on the clipboard.
     Copy(String),
@@ -108,21 +106,21 @@ pub enum Effect {
 #[derive(Clone, Debug)]
 pub struct Notice {
     pub text: String,
-    /// True for a failure. It stays until the next key.
+    /// Errors stay until the next key press.
     pub is_bad: bool,
 }
 
 #[derive(Clone, Debug, Default)]
 pub struct ClusterConnection {
-    /// The node that answered last.
+    /// The node that responded last.
     pub node: Option<Endpoint>,
     /// True while its event stream is open.
     pub stream: bool,
-    /// The reason why the last request or stream failed, until one succeeds.
+    /// The last request or stream error, cleared on success.
     pub trouble: Option<String>,
 }
 
-/// Something that was opened, with the selected line.
+/// An open detail page, with its selected line.
 #[derive(Clone, Debug)]
 pub struct DetailPage {
     pub target: Target,
@@ -131,31 +129,31 @@ pub struct DetailPage {
 
 #[derive(Clone, Debug, SmartDefault)]
 pub struct LastFrame {
-    /// Places that can be clicked.
+    /// Clickable areas.
     pub spots: Vec<HitArea>,
     /// Number of rows that fit on the screen.
     #[default(10)]
     pub page: usize,
-    /// The most lines by which the help or a page can be scrolled.
+    /// Maximum scroll offset of the help or a page.
     pub help_last: usize,
-    /// The parts of the first screen that had room.
+    /// The dashboard panes that fitted on screen.
     #[default(Pane::FIRST.to_vec())]
     pub parts: Vec<Pane>,
 }
 
 #[derive(Debug, SmartDefault)]
 pub struct App {
-    /// Data from the exchange.
+    /// Data fetched from the cluster.
     pub model: Model,
     pub languages: Languages,
     #[default(View::Now)]
     pub view: View,
-    /// The part of the first screen in which keys move.
+    /// The focused dashboard pane.
     #[default(Pane::Queues)]
     pub part: Pane,
     #[default(Mode::Browse)]
     pub mode: Mode,
-    /// Things that were opened, each from the one before.
+    /// The open detail pages.
     pub opened: Vec<DetailPage>,
     pub link: ClusterConnection,
     pub drawn: LastFrame,
@@ -163,38 +161,38 @@ pub struct App {
     pub hides_detail_pane: bool,
     /// The site sections that the user may edit, once known.
     pub site_sections: Option<Vec<strowger_api::SiteSection>>,
-    /// Lines the help or a page is scrolled by.
+    /// Scroll offset of the help or a page.
     pub help_scroll: usize,
-    /// The extension at which the user sits.
+    /// The user's extension.
     pub phone: Option<String>,
-    /// Pages can be opened in a browser beside the console.
+    /// Whether a local browser is available.
     pub has_browser: bool,
-    /// Keys that change something have no effect.
+    /// Disables mutating keys.
     pub is_read_only: bool,
     pub bell: super::bell::Bell,
-    /// The last deed that was done.
+    /// The last successful action.
     pub last: Option<UserAction>,
-    /// When it was done.
+    /// When `last_action` completed.
     pub(super) done_at: Option<Instant>,
-    /// Transfers that have begun and not ended, oldest first.
+    /// Transfers in progress, oldest first.
     pub(super) passing: Vec<UserAction>,
-    /// True if something on the screen may have changed since it was drawn.
+    /// Whether the screen may need a redraw.
     #[default(true)]
     pub is_dirty: bool,
     pub(super) notice: Option<Notice>,
-    /// Keys that come too fast, and rows that move.
+    /// Guards against stray keys, and against rows that move just before a key press.
     pub(super) haste: InputGuard,
-    /// Why the exchange refuses to tell something.
+    /// The reason for each topic that the server rejected.
     refusals: BTreeMap<Topic, String>,
     pub(super) filters: BTreeMap<View, String>,
-    /// The rows that the user has chosen.
+    /// The selected row of each pane.
     pub(super) selections: BTreeMap<Pane, Selection>,
     sorts: BTreeMap<Pane, Sort>,
     pub(super) grids: GridCache,
 }
 
 impl App {
-    /// The console in a language, perhaps for somebody who sits at a phone.
+    /// Creates the console state; `phone` is the user's extension, if known.
     pub fn new(languages: Languages, phone: Option<String>) -> Self {
         Self { languages, phone, ..Self::default() }
     }
@@ -230,7 +228,7 @@ impl App {
             Msg::Missed(topic, failure) => {
                 let why = failure.summary();
                 if matches!(failure.status(), Some(400..=499)) {
-                    // The token may not read this, for example. That is an answer, too.
+                    // A 4xx, such as a missing permission, still counts as a response.
                     self.model.books.on_response(topic, now);
                     if topic == Topic::Trial {
                         self.model.trial.stop();
@@ -289,7 +287,7 @@ impl App {
         effects
     }
 
-    /// Notes which data an event has made old.
+    /// Invalidates the topics that an event affects.
     fn note(&mut self, event: &Event) {
         let all = affected_topics(&event.kind);
         if all.is_empty() {
@@ -308,8 +306,7 @@ impl App {
         }
     }
 
-    /// Takes an answer in, and remembers which row was selected if it is another one then. True if anything has
-    /// changed.
+    /// Applies a response, and remembers the previous selection if it moves. Returns true if anything changed.
     fn take(&mut self, answer: TopicResponse, now: Instant) -> bool {
         let may_move = !self.opened.is_empty() || answer.topic() == self.view.topic();
         let before = may_move.then(|| self.selected(now)).flatten();
@@ -323,7 +320,7 @@ impl App {
         is_new
     }
 
-    /// True once the list of the present view has been received.
+    /// Whether the current view's list has been received.
     pub fn is_loaded(&self, now: Instant) -> bool {
         if self.view == View::Resources {
             return self.listing().is_none_or(|listing| listing.is_loaded());
@@ -334,17 +331,17 @@ impl App {
         self.model.books.age(self.view.topic(), now).is_some() || self.view == View::Anyone
     }
 
-    /// Why the exchange refuses to tell what the present view shows.
+    /// Why the server rejected the current view's request, if it did.
     pub fn rejection(&self) -> Option<&str> {
         self.refusals.get(&self.view.topic()).map(String::as_str)
     }
 
-    /// True if the exchange refuses to tell this.
+    /// Whether the server rejected this topic.
     pub fn is_rejected(&self, topic: Topic) -> bool {
         self.refusals.contains_key(&topic)
     }
 
-    /// The part in which keys move.
+    /// The focused pane.
     pub fn focus(&self) -> Pane {
         match self.view {
             View::Now if self.drawn.parts.contains(&self.part) => self.part,
@@ -353,7 +350,7 @@ impl App {
         }
     }
 
-    /// A list, filtered and sorted as the user wants it.
+    /// A pane's list, with the user's filter and sort order applied.
     pub fn grid(&self, part: Pane, now: Instant) -> Arc<Grid> {
         let (filter, sort) = (self.filter(), self.sort(part));
         let made =
@@ -376,7 +373,7 @@ impl App {
         selection.map_or((!grid.rows.is_empty()).then_some(0), |one| one.index(&grid.rows))
     }
 
-    /// The lines of the thing that is open, and the index of the selected one.
+    /// The lines of the open detail page, and the index of the selected one.
     pub fn detail_lines(&self, now: Instant) -> Option<(Vec<Line>, usize)> {
         let page = self.opened.last()?;
         let topic = views::main_topic(page.target.kind);
@@ -397,19 +394,19 @@ impl App {
         self.notice.as_ref()
     }
 
-    /// The last deed, as long as it is news.
+    /// The last action, while it is still shown on the status line.
     pub fn recent_action(&self, now: Instant) -> Option<&UserAction> {
         let age = now.saturating_duration_since(self.done_at?);
         self.last.as_ref().filter(|_| age < DONE_SHOWN)
     }
 
-    /// The thing that the user means by a command: the selected one, or the one that was selected until just now.
+    /// The target of a command: the selected row, or the previous one if the selection has only just moved.
     pub(super) fn intended_target(&self, now: Instant) -> Option<Target> {
         let before = self.haste.intended_target(now).cloned();
         before.or_else(|| self.selected(now))
     }
 
-    /// The thing of the selected line or row.
+    /// The target of the selected line or row.
     pub fn selected(&self, now: Instant) -> Option<Target> {
         if let Some((lines, place)) = self.detail_lines(now) {
             let line = lines.get(place).and_then(|line| line.target.clone());
@@ -421,12 +418,12 @@ impl App {
         grid.rows.get(place).map(|row| row.target.clone())
     }
 
-    /// The commands that apply at present.
+    /// The key bindings that currently apply.
     pub fn bindings(&self, now: Instant) -> impl Iterator<Item = &'static Binding> {
         self.bindings_for(self.selected(now).map(|target| target.kind))
     }
 
-    /// The commands that the user may give on a row of this kind.
+    /// The key bindings that the user may use on a row of this kind.
     pub(super) fn bindings_for(&self, kind: Option<TargetKind>) -> impl Iterator<Item = &'static Binding> {
         let may_change = !self.is_read_only;
         let all = BINDINGS.iter().filter(|one| self.fits_view(one.act));
@@ -538,7 +535,7 @@ impl App {
         }
     }
 
-    /// Keys in the help move it and leave the list behind it alone.
+    /// Handles a key in the help. Navigation scrolls the help, not the list behind it.
     fn help_key(&mut self, code: KeyCode, now: Instant) -> Vec<Effect> {
         match find_binding(code, None).map(|binding| binding.act) {
             Some(ConsoleKeyAction::Go(step)) => {
@@ -556,7 +553,7 @@ impl App {
         Vec::new()
     }
 
-    /// Why a command is not possible, if it is not.
+    /// Why an action is unavailable, if it is.
     fn refusal(&self, act: ConsoleKeyAction, now: Instant) -> Option<&str> {
         let words = self.translations();
         if self.is_read_only && act.is_mutating() {
@@ -626,7 +623,7 @@ impl App {
         Vec::new()
     }
 
-    /// Sorts a list by a column, or gives it the order of the exchange.
+    /// Sorts a list by a column; `None` restores the server's order.
     pub(super) fn sort_by(&mut self, part: Pane, column: Option<usize>, now: Instant) {
         let columns = self.grid(part, now).columns;
         let sort = column.map(|column| Sort::by(column, columns));
@@ -642,7 +639,7 @@ impl App {
         }
     }
 
-    /// Shows a view from its beginning.
+    /// Switches to a view, closing any open pages.
     pub(super) fn show_view(&mut self, view: View) {
         self.close_intervals();
         self.close_listings();
@@ -658,7 +655,7 @@ impl App {
         self.filters.insert(View::Agents, format!("team:{}", team.replace(' ', "_")));
     }
 
-    /// Goes on by a part of the first screen, or by a view.
+    /// Focuses the next or previous pane on the dashboard; elsewhere, switches views.
     fn turn_to(&mut self, by: isize) {
         if self.view != View::Now || !self.opened.is_empty() {
             let all = View::ALL.len();
@@ -679,7 +676,7 @@ impl App {
         }
     }
 
-    /// Opens a thing, or the list that it stands for.
+    /// Opens a target's detail page, or the list that it represents.
     pub(super) fn open_page(&mut self, target: Target) {
         let is_open = self.opened.last().is_some_and(|page| page.target == target);
         if is_open || self.opened.len() >= limits::PAGES_MAX {
@@ -713,14 +710,14 @@ impl App {
         self.ask_anew();
     }
 
-    /// Asks for the data of the thing that is open now: events about it were not noted while it was not.
+    /// Refetches the open page's data, since its events were ignored while it was closed.
     fn ask_anew(&mut self) {
         for topic in Topic::OF_ONE {
             self.refetch(topic);
         }
     }
 
-    /// Requests a topic at once, and forgets its last refusal.
+    /// Fetches a topic immediately, and clears its last rejection.
     pub(super) fn refetch(&mut self, topic: Topic) {
         self.model.books.force_refresh(topic);
         self.refusals.remove(&topic);
@@ -737,7 +734,7 @@ impl App {
             return self.marks.rows.clear();
         }
         if self.view == View::Now {
-            // The callers of the worst queue are shown again.
+            // Revert to showing the callers of the worst queue.
             self.selections.remove(&Pane::Queues);
         } else if !self.filter().is_empty()
             && let Some(index) = self.selected_index(self.focus(), &self.grid(self.focus(), now))
@@ -769,7 +766,7 @@ impl App {
         selection.step(step, &grid.rows, page);
     }
 
-    /// Selects a row of a list, or a line of the thing that is open. True if it was selected before.
+    /// Selects a list row or a detail line. Returns true if it was already selected.
     pub(super) fn select(&mut self, part: Pane, place: usize, now: Instant) -> bool {
         self.haste.clear_target();
         if let Some((lines, before)) = self.detail_lines(now) {

@@ -1,5 +1,4 @@
-//! A question to the user: one of a list, or a few letters. Every letter belongs to the answer; none is a
-//! command.
+//! Input prompts: a choice from a list, or free text. Every character is input; none is a command.
 
 use crossterm::event::KeyCode;
 
@@ -10,86 +9,86 @@ use crate::limits;
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum PromptPurpose {
-    /// This agent is paused for the reason.
+    /// Not ready reason for this agent.
     Pause(String),
-    /// The verb is applied to every marked row.
+    /// Input for a verb on all marked rows.
     Bulk(Verb),
-    /// The agents are filtered by the team.
+    /// Team to filter agents by.
     Team,
-    /// These agents are moved to the team or queue.
+    /// Team or queue to move these agents to.
     Move(Vec<Target>),
-    /// These agents form a team of that name.
+    /// Name of a new team for these agents.
     NewTeam(Vec<Target>),
-    /// This waiting caller is kept for the agent.
+    /// Agent to reserve this waiting call for.
     Prefer(String),
-    /// A party of this call is passed on to the number.
+    /// Transfer destination for this call.
     PassOn {
         call: String,
-        /// The party that passes it on asks there first.
+        /// Attended transfer instead of blind.
         consult: bool,
     },
-    /// The calls of this extension are forwarded to the number; without one, no longer.
+    /// Forwarding number for this extension; empty clears forwarding.
     Forward(String),
-    /// This message is put into the mailbox.
+    /// Mailbox to forward this voicemail to.
     Give(String),
-    /// This conversation is transferred to `queue:NAME` or `agent:ID`.
+    /// Transfer destination for this conversation: `queue:NAME` or `agent:ID`.
     TransferConversation(String),
-    /// This number is called at the phone.
+    /// Extension to dial this number from.
     Dial(String),
-    /// The text is sent to the screen of this agent.
+    /// Message to send to this agent's desktop.
     Message(String),
-    /// The mark is left on the recording of this call.
+    /// Score for this call's recording.
     Mark(String),
-    /// Hours are opened or closed for the time.
+    /// Duration of a business hours override.
     Hours {
         hours: String,
         open: bool,
     },
     Serve(CustomerAction),
-    /// A configuration step continues.
+    /// The next step of a configuration change.
     Config(super::act::config::Choice),
-    /// The user sits at the phone, and perhaps wants something there.
+    /// The user's extension, with the action that is waiting for it, if any.
     Phone(Option<PhoneAction>),
-    /// This view goes to the time or day.
+    /// Time or day for this view to jump to.
     Time(super::view::View),
-    /// The command is carried out.
+    /// Menu command to run.
     Command(Vec<super::act::menu::MenuCommand>),
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum CustomerAction {
-    /// The case gets this owner.
+    /// Reassign the case.
     Assign(String),
-    /// The note is added to the case.
+    /// Add a note to the case.
     Note(String),
-    /// The case goes on to this step.
+    /// Move the case to a step.
     Advance(String),
-    /// The case has to be closed by then.
+    /// Set the case's due date.
     Date(String),
-    /// One of the two dates of the case is chosen first.
+    /// Choose between the case's due date and its callback time.
     WhichDate(String),
-    /// The call that was promised for the case is made then.
+    /// Set the case's callback time.
     CallTime(String),
-    /// The call of the task is made then.
+    /// Reschedule the task.
     TaskTime(String),
-    /// The case is closed, with a note if there is one.
+    /// Close the case, with an optional note.
     Settle(String),
-    /// The customer, or that of a case, comes on the list of this campaign.
+    /// Add the customer, or the case's customer, to a campaign.
     List(Target),
 }
 
-/// Something that the user hears at a phone.
+/// An action that plays audio on the user's phone.
 #[derive(Clone, Debug, PartialEq)]
 pub enum PhoneAction {
-    /// A live call.
+    /// Monitor a live call.
     Listen {
         call: String,
         /// `listen`, `whisper`, `join` or `take_over`.
         mode: &'static str,
     },
-    /// The recording of this call.
+    /// Play this call's recording.
     Recording(String),
-    /// This message.
+    /// Play this voicemail.
     Message(String),
 }
 
@@ -113,42 +112,41 @@ impl PromptChoice {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PromptInputMode {
-    /// Only those of the list.
+    /// Only the listed choices.
     None,
-    /// Any number as well. Nothing is chosen before something is typed or an arrow is pressed.
+    /// A choice or any number. Nothing is selected until the user types or presses an arrow key.
     Number,
-    /// Any number as well; the first of the list unless another is chosen.
+    /// A choice or any number. The first choice is preselected.
     FirstOrNumber,
-    /// Any text, also none.
+    /// Any text, including none.
     Text,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct InputPrompt {
-    /// The question, in the language of the user.
+    /// Translated prompt text.
     pub text: String,
     pub then: PromptPurpose,
     pub typed: String,
     items: Vec<PromptChoice>,
     freedom: PromptInputMode,
     place: usize,
-    /// True once the user has chosen with an arrow.
+    /// Whether the user has moved the selection.
     has_moved: bool,
 }
 
-/// Effect of a key.
+/// The result of a key press.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PromptReply {
-    /// The user still thinks.
+    /// Still editing.
     NotYet,
-    /// The user gave it up.
     Nothing,
-    /// The answer, and its place in the list if it is from there.
+    /// The answer, with its index if it is one of the choices.
     Given(String, Option<usize>),
 }
 
 impl InputPrompt {
-    /// A question with answers to choose from.
+    /// A prompt with a list of choices.
     pub fn new(text: String, then: PromptPurpose, items: Vec<PromptChoice>, freedom: PromptInputMode) -> Self {
         Self { text, then, typed: String::new(), items, freedom, place: 0, has_moved: false }
     }
@@ -162,7 +160,7 @@ impl InputPrompt {
         Self::new(text, then, items, PromptInputMode::None)
     }
 
-    /// The answers that contain the typed text, in upper or lower case, each with its place.
+    /// The choices that contain the input, ignoring case, each with its index.
     pub fn matching(&self) -> Vec<(usize, &PromptChoice)> {
         let wanted = self.typed.trim().to_lowercase();
         let items = self.items.iter().enumerate();
@@ -178,7 +176,7 @@ impl InputPrompt {
         found
     }
 
-    /// Index of the chosen answer among those that fit; `None` while the typed text itself is the answer.
+    /// Index of the selection among the matches; `None` if the input itself is the answer.
     pub fn selected_index(&self) -> Option<usize> {
         let typed = self.typed.trim();
         let is_number = typed.chars().all(|letter| "0123456789+*#".contains(letter));
@@ -212,13 +210,13 @@ impl InputPrompt {
         (self.place, self.has_moved) = (0, false);
     }
 
-    /// Chooses the answer with this index among those that fit.
+    /// Submits the match at this index.
     pub fn choose(&mut self, place: usize) -> PromptReply {
         (self.place, self.has_moved) = (place, true);
         self.reply()
     }
 
-    /// Handles a key. `page` is the number of answers that the screen shows.
+    /// Handles a key. `page` is the number of visible choices.
     pub fn handle_key(&mut self, code: KeyCode, page: usize) -> PromptReply {
         let step = match code {
             KeyCode::Esc => return PromptReply::Nothing,
@@ -240,7 +238,7 @@ impl InputPrompt {
             KeyCode::End => CursorMove::Last,
             _ => return PromptReply::NotYet,
         };
-        // The first arrow chooses the first answer, if none is chosen yet.
+        // If nothing is selected yet, an arrow key selects the first choice.
         let place = self.selected_index();
         self.place = place.map_or(0, |place| step.apply(place, self.matching().len(), page));
         self.has_moved = true;

@@ -7,7 +7,7 @@ use strowger_api::BoardQueue;
 
 use super::app::{App, Notice};
 
-/// A queue that hovers around a threshold rings again only after this long within it.
+/// A breach must stay clear this long before it rings again, so a flapping threshold rings once.
 const REARM_AFTER: Duration = Duration::from_secs(30);
 
 /// Decides when to ring.

@@ -1,5 +1,5 @@
-//! Which requests are due. One request for each topic is under way at a time, a burst of events causes one
-//! request, and answers that take long are asked for less often: an open console uses only a part of a node's time.
+//! Schedules fetches. At most one request per topic is in flight, a burst of events triggers one request, and slow
+//! topics are polled less often, which bounds the load that a console puts on a node.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -15,13 +15,13 @@ pub struct FetchRequest {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Freshness {
-    /// It changes all the time: it is asked for again and again, and after news at once.
+    /// Changes constantly: polled, and refetched promptly after an event.
     Live,
-    /// It changes when somebody does something: it is asked for after news, and hardly ever without.
+    /// Changes on user action: refetched after an event, and rarely polled.
     News,
-    /// It is shown in a corner only, and does not follow each event.
+    /// Peripheral data: polled at a low rate, ignoring events.
     Rare,
-    /// It is much work for the node, or hardly ever changes.
+    /// Expensive for the node, or nearly static.
     Seldom,
 }
 
@@ -35,7 +35,7 @@ impl Freshness {
         }
     }
 
-    /// Shortest time between two requests after news; `None` if the data does not follow them.
+    /// Minimum interval between requests after an event; `None` if events are ignored.
     fn after_news(self) -> Option<Duration> {
         match self {
             Self::Live => Some(limits::COALESCE_INTERVAL),
@@ -49,7 +49,7 @@ impl Freshness {
 #[derive(Clone, Debug)]
 pub struct TopicSubscription {
     pub ask: FetchRequest,
-    /// How closely the screen follows it.
+    /// How fresh the data must be.
     pub freshness: Freshness,
 }
 
@@ -62,11 +62,11 @@ struct Book {
     answered_path: String,
     asked: Option<Instant>,
     answered: Option<Instant>,
-    /// How long the last answer took.
+    /// Latency of the last response.
     took: Duration,
     under_way: bool,
     changed: bool,
-    /// The last request got no answer.
+    /// Whether the last request failed.
     has_missed: bool,
 }
 
@@ -92,28 +92,28 @@ impl FetchScheduler {
         book.changed = true;
     }
 
-    /// A request got no answer. It is due again soon, perhaps at another node.
+    /// Records a failed request. It is retried soon, possibly on another node.
     pub fn on_failure(&mut self, topic: Topic) {
         let book = self.0.entry(topic).or_default();
         book.under_way = false;
         (book.changed, book.has_missed) = (true, true);
     }
 
-    /// The next request for a topic is due at once, whenever the last one was.
+    /// Makes a topic due immediately.
     pub fn force_refresh(&mut self, topic: Topic) {
         if let Some(book) = self.0.get_mut(&topic) {
             book.asked = None;
         }
     }
 
-    /// Something of these topics has changed in the exchange; of all topics if none is named.
+    /// Marks these topics as changed; an empty list means all topics.
     pub fn invalidate(&mut self, topics: &[Topic]) {
         for (topic, book) in &mut self.0 {
             book.changed |= topics.is_empty() || topics.contains(topic);
         }
     }
 
-    /// True once there was an answer to `topic`.
+    /// Whether `topic` has had a response.
     pub fn is_loaded(&self, topic: Topic) -> bool {
         let book = self.0.get(&topic);
         book.is_some_and(|book| book.answered.is_some())
@@ -125,19 +125,18 @@ impl FetchScheduler {
         book.is_some_and(|book| book.answered_path != book.path)
     }
 
-    /// True while a request is not answered.
+    /// Whether any request is in flight.
     pub fn is_waiting(&self) -> bool {
         self.0.values().any(|book| book.under_way)
     }
 
-    /// Age of the last answer to `topic`; `None` if there was none.
+    /// Age of the last response for `topic`; `None` if there was none.
     pub fn age(&self, topic: Topic, now: Instant) -> Option<Duration> {
         let answered = self.0.get(&topic)?.answered?;
         Some(now.saturating_duration_since(answered))
     }
 
-    /// The requests to send now, so that the screen shows what it is to show. Topics with an unanswered
-    /// request are left out.
+    /// Returns the requests that are due, and marks them in flight. Topics already in flight are skipped.
     pub fn take_due(&mut self, wishes: Vec<TopicSubscription>, now: Instant) -> Vec<FetchRequest> {
         let mut due = Vec::new();
         for TopicSubscription { ask, freshness } in wishes {

@@ -1,6 +1,6 @@
-//! Brings messages to the console, from requests and from the event stream. Both use the client's
-//! attached node. If one of them finds that node dead, it switches to the next, and the other
-//! follows. Meanwhile the client learns which nodes there are, so that one is enough to begin with.
+//! Feeds the console with responses and stream events. Both use the client's attached node: if either finds it dead, it
+//! fails over to the next node and the other follows. Node discovery runs in the background, so one configured node is
+//! enough.
 
 use std::sync::Arc;
 
@@ -28,7 +28,7 @@ pub fn spawn_request<M: Send + 'static>(
     request: impl FnOnce(Client) -> M + Send + 'static,
 ) -> JoinHandle<()> {
     let (client, to) = (client.clone(), to.clone());
-    // If the screen has ended, nobody needs the message.
+    // A send error only means that the console has exited.
     tokio::task::spawn_blocking(move || drop(to.blocking_send(request(client))))
 }
 
@@ -160,11 +160,11 @@ fn fetch(client: &Client, ask: &FetchRequest) -> Result<TopicResponse, Failure> 
     })
 }
 
-/// The records of a customer, one kind after the other.
+/// Fetches a customer's records, kind by kind.
 fn belongings(client: &Client, customer: &str) -> Result<Vec<CustomerRecords>, Failure> {
     let kinds = client.call(ops::record_kinds())?;
     let mut found = Vec::new();
-    // The first kind has the fields of customers.
+    // Skip the first kind, which describes the customer fields.
     for kind in kinds.into_iter().skip(1) {
         let request = ops::record_list(&kind.name).param("customer", customer).param("limit", limits::BELONGINGS_SHOWN);
         let records = client.call(request)?;
@@ -173,7 +173,7 @@ fn belongings(client: &Client, customer: &str) -> Result<Vec<CustomerRecords>, F
     Ok(found)
 }
 
-/// Carries out a deed; its result becomes a message.
+/// Runs a user action in the background, and sends its result as a message.
 pub fn spawn_action(client: &Client, deed: Box<UserAction>, to: &Sender<Msg>) {
     let (client, to) = (client.clone(), to.clone());
     tokio::task::spawn_blocking(move || {
@@ -196,7 +196,7 @@ pub fn spawn_action(client: &Client, deed: Box<UserAction>, to: &Sender<Msg>) {
     });
 }
 
-/// Makes a link to the recording of a call; it becomes a message.
+/// Creates a link to a call's recording or a review, and sends it as a message.
 pub fn create_link(client: &Client, call: String, to: &Sender<Msg>) {
     spawn_request(client, to, move |client| {
         Msg::Linked(if call.starts_with("rev_") {
@@ -207,7 +207,7 @@ pub fn create_link(client: &Client, call: String, to: &Sender<Msg>) {
     });
 }
 
-/// Learns again and again which nodes there are, without end.
+/// Periodically rediscovers the cluster's nodes. Never returns.
 pub async fn run_discovery(client: Client) {
     loop {
         let asked = client.clone();
@@ -220,10 +220,11 @@ pub async fn run_discovery(client: Client) {
     }
 }
 
-/// Keeps an event stream to the attached node open, without end. With `coalesce`, routine events may be omitted.
+/// Maintains an event stream to the attached node, reconnecting as needed. With `coalesce`, routine events may be
+/// omitted.
 pub async fn stream_events(client: Client, coalesce: bool, to: Sender<Msg>) {
     let path = ops::events().param("from", "now").param("coalesce", coalesce).to_string();
-    // The nodes whose streams have ended or were refused since the last pause.
+    // Nodes whose streams have ended or been refused since the last backoff.
     let mut failed = Vec::new();
     loop {
         let index = client.attached();
@@ -254,7 +255,7 @@ pub async fn stream_events(client: Client, coalesce: bool, to: Sender<Msg>) {
     }
 }
 
-/// Passes events on until the stream ends or the requests have switched to another node.
+/// Forwards events until the stream ends or requests fail over to another node.
 async fn follow(client: &Client, index: usize, mut open: EventStream, to: &Sender<Msg>) -> String {
     let mut look = tokio::time::interval(limits::TICK_INTERVAL);
     loop {

@@ -1,4 +1,5 @@
-//! The console with two small test nodes, one of which dies or falls silent, also when only that one was named.
+//! Console failover against two mock nodes, one of which crashes or hangs, including when it is the only configured
+//! node.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -22,8 +23,7 @@ use crate::limits;
 
 const AT: &str = "2026-11-22T01:00:00.000Z";
 
-/// A node with a runtime of its own. Dropping it closes all its sockets, as killing a process
-/// does.
+/// A mock node with its own runtime. Dropping it closes all its sockets, like killing a process.
 struct TinyNode {
     runtime: Option<Runtime>,
     url: String,
@@ -99,7 +99,7 @@ async fn serve(
         if !request.ends_with(b"\r\n\r\n") {
             continue;
         }
-        // A silent node accepts requests but never answers.
+        // An unresponsive node accepts requests but never replies.
         if silence.wait_for(|silent| !silent).await.is_err() {
             return;
         }
@@ -125,7 +125,7 @@ async fn serve(
     }
 }
 
-/// The console's loop, without keys and screen.
+/// The console's event loop, without keyboard or screen.
 struct Board {
     app: App,
     client: Client,
@@ -204,7 +204,7 @@ async fn a_node_that_falls_silent_is_left_too() {
     first.silent.send_replace(true);
     let url = second.url.clone();
     let took = board.run_until(|app| attached_to(app, &url) && app.model.board.calls == 22).await;
-    // The poll interval plus the timeout for an answer.
+    // The poll interval plus the response timeout.
     latency::record("failover", took, Duration::from_secs(2));
 }
 

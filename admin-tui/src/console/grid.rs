@@ -1,6 +1,6 @@
-//! A list for the screen: columns, rows, filter, order and selection.
+//! Table model: columns, rows, filtering, sorting and selection.
 //!
-//! Views build grids from the model; only `draw` knows the terminal.
+//! Views build grids from the model; only `draw` depends on the terminal.
 
 mod layout;
 
@@ -17,7 +17,7 @@ use crate::text;
 pub enum Tone {
     Plain,
     Good,
-    /// The user should look at it.
+    /// Needs attention.
     Warn,
     Bad,
     /// Less important.
@@ -36,11 +36,11 @@ impl Tone {
 pub struct Cell {
     pub text: String,
     pub tone: Tone,
-    /// Its place when the list is sorted; by the text if there is none.
+    /// Numeric sort key; without one, the cell sorts by its text.
     pub rank: Option<u64>,
 }
 
-/// A cell with text from the exchange or a peer.
+/// A cell with untrusted text, which is sanitised.
 pub fn text_cell(text: &str) -> Cell {
     Cell { text: text::sanitise(text).into_owned(), tone: Tone::Plain, rank: None }
 }
@@ -78,13 +78,12 @@ impl Cell {
         Self { tone, ..self }
     }
 
-    /// The cell with a place of its own when the list is sorted.
     pub fn with_sort_key(self, rank: u64) -> Self {
         Self { rank: Some(rank), ..self }
     }
 }
 
-/// A column. If the terminal is too narrow, columns are left out from the right.
+/// A column. On a narrow terminal, columns are dropped from the right.
 #[derive(Clone, Copy, Debug)]
 pub struct Column {
     /// Heading in English.
@@ -92,21 +91,21 @@ pub struct Column {
     /// Minimum width in terminal columns.
     pub min: usize,
     pub align: Align,
-    /// It gets all the space that its cells need before the others get any beyond their minimum.
+    /// Grows to fit its content before other columns exceed their minimum.
     pub is_vital: bool,
 }
 
-/// A column of words at least `min` wide.
+/// A left-aligned text column.
 pub const fn left(head: &'static str, min: usize) -> Column {
     Column { head, min, align: Align::Left, is_vital: false }
 }
 
-/// The same for what matters most in the list, such as the reason why somebody should look.
+/// A text column that is truncated last, such as an alarm's reason.
 pub const fn priority_column(head: &'static str, min: usize) -> Column {
     Column { is_vital: true, ..left(head, min) }
 }
 
-/// A column of numbers at least `min` wide.
+/// A right-aligned numeric column.
 pub const fn right(head: &'static str, min: usize) -> Column {
     Column { align: Align::Right, ..left(head, min) }
 }
@@ -114,11 +113,11 @@ pub const fn right(head: &'static str, min: usize) -> Column {
 #[derive(Clone, Debug)]
 pub struct Row {
     pub target: Target,
-    /// True if somebody should do something about it.
+    /// The row needs attention.
     pub is_urgent: bool,
     /// One cell for each column.
     pub cells: Vec<Cell>,
-    /// Another name of what a cell shows. The filter finds it, too.
+    /// Hidden text that the filter also matches.
     pub also: Option<String>,
 }
 
@@ -127,12 +126,10 @@ pub fn row(kind: TargetKind, id: &str, cells: Vec<Cell>) -> Row {
 }
 
 impl Row {
-    /// The row with a mark if somebody should do something about it.
     pub fn urgent(self, is_urgent: bool) -> Self {
         Self { is_urgent, ..self }
     }
 
-    /// The row, which the filter finds by this name as well.
     pub fn with_alias(self, name: Option<&str>) -> Self {
         let also = name.map(str::to_owned);
         Self { also, ..self }
@@ -148,12 +145,11 @@ impl HasTarget for Row {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sort {
     pub column: usize,
-    /// True if the greatest comes first.
     pub is_down: bool,
 }
 
 impl Sort {
-    /// By a column: numbers begin with the greatest, words with the first letter.
+    /// A column's default order: descending for numbers, ascending for text.
     pub fn by(column: usize, columns: &[Column]) -> Self {
         let align = columns.get(column).map(|column| column.align);
         Self { column, is_down: align == Some(Align::Right) }
@@ -163,23 +159,23 @@ impl Sort {
 #[derive(Clone, Debug)]
 pub struct Grid {
     pub columns: &'static [Column],
-    /// Their headings in the language of the user.
+    /// Translated column headings.
     pub heads: Vec<String>,
     /// Rows that pass the filter.
     pub rows: Vec<Row>,
     /// Number of rows without the filter.
     pub total: usize,
-    /// True if the exchange has further ones that it did not send.
+    /// The server truncated the list.
     pub has_more: bool,
-    /// Their number, if it is known.
+    /// Number of rows that the server omitted, if known.
     pub unsent: usize,
     pub has_heads: bool,
-    /// The first layout, with the space it was made for.
+    /// The first layout computed, keyed by the available width.
     layout: OnceLock<(usize, layout::Layout)>,
 }
 
 impl Grid {
-    /// A list with all its rows, in their order.
+    /// An unfiltered, unsorted grid.
     pub fn new(columns: &'static [Column], rows: Vec<Row>, words: &Translations) -> Self {
         let heads = columns.iter().map(|column| words.translate(column.head).to_owned());
         Self {
@@ -194,19 +190,19 @@ impl Grid {
         }
     }
 
-    /// The list, which is only the beginning of one with so many rows.
+    /// Sets the server-side row count of a truncated list.
     pub fn with_total(self, count: u64) -> Self {
         let count = usize::try_from(count).unwrap_or(usize::MAX);
         Self { unsent: count.saturating_sub(self.rows.len()), ..self }
     }
 
-    /// The list, which is only the beginning of a longer one if `has_more` is true.
+    /// Marks the list as truncated, with an unknown total.
     pub fn truncated(self, has_more: bool) -> Self {
         Self { has_more, ..self }
     }
 
-    /// The rows in which each word of `filter` is part of a cell or of the other name of the row, in upper or
-    /// lower case; behind a `!` the others. `column:value` must match a whole cell.
+    /// Keeps the rows in which every term of `filter` is a case-insensitive substring of a cell or the alias. A leading
+    /// `!` inverts the filter; `column:value` must match a whole cell.
     pub fn filtered(mut self, filter: &str) -> Self {
         let wanted = filter.to_lowercase();
         let (wanted, is_inverse) = match wanted.strip_prefix('!') {
@@ -221,7 +217,7 @@ impl Grid {
             let fits = terms.iter().all(|&(column, word)| match column {
                 Some(column) => row.cells.get(column).is_some_and(|cell| {
                     let text = cell.text.to_lowercase();
-                    // Only a list of queues has several values.
+                    // Only the QUEUES column is multi-valued.
                     let is_list = self.columns.get(column).is_some_and(|one| one.head == "QUEUES");
                     text.replace(' ', "_") == word || is_list && text.split(' ').any(|one| one == word)
                 }),
@@ -264,7 +260,7 @@ impl Grid {
     }
 }
 
-/// The selected row of a list: identified by its thing, or by its index if that is gone.
+/// The selected row, tracked by target. Falls back to the index if the target disappears.
 #[derive(Clone, Debug, Default)]
 pub struct Selection {
     target: Option<Target>,
@@ -282,8 +278,7 @@ pub enum CursorMove {
 }
 
 impl CursorMove {
-    /// The new index after this step from index `place`, in a list of `count` rows with `page`
-    /// rows on the screen.
+    /// The index after this move, in a list of `count` rows with `page` rows visible.
     pub fn apply(self, place: usize, count: usize, page: usize) -> usize {
         let last = count.saturating_sub(1);
         match self {
@@ -298,7 +293,7 @@ impl CursorMove {
 }
 
 impl Selection {
-    /// The thing of the selected row, once the user has chosen one.
+    /// The selected row's target; `None` until the user selects a row.
     pub fn target(&self) -> Option<&Target> {
         self.target.as_ref()
     }

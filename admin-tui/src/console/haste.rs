@@ -1,5 +1,5 @@
-//! Rows that move under the hand: a key never means a row that the user has not seen. And letters of a text
-//! that was meant for another window are no keys.
+//! Guards against unintended input: a key never acts on a row that has just moved under the cursor, and text meant for
+//! another window does not trigger commands.
 
 use std::time::{Duration, Instant};
 
@@ -9,13 +9,13 @@ use super::app::{App, Mode};
 use super::keys::{ConsoleKeyAction, find_binding};
 use super::target::Target;
 
-/// People need so long to see that another row is selected than before.
+/// Time for a user to notice that the selection has changed.
 const REACTION: Duration = Duration::from_secs(1);
 
-/// A letter that follows a letter of a text so soon belongs to the text.
+/// Letters within this interval of a stray character count as typed text.
 const TYPING: Duration = Duration::from_secs(1);
 
-/// The row that was selected before the list changed, and when a letter of a text was typed last.
+/// The selection before the list last changed, and the time of the last stray character.
 #[derive(Clone, Debug, Default)]
 pub struct InputGuard {
     before: Option<(Target, Instant)>,
@@ -23,27 +23,27 @@ pub struct InputGuard {
 }
 
 impl InputGuard {
-    /// Notes the thing that was selected until now. Of several changes in a row the first counts.
+    /// Records the previous selection. In a burst of changes, the first one wins.
     pub fn on_selection_moved(&mut self, before: Option<Target>, now: Instant) {
         if self.intended_target(now).is_none() {
             self.before = before.map(|target| (target, now));
         }
     }
 
-    /// The thing that the user still believes to be selected.
+    /// The target that the user still believes is selected.
     pub fn intended_target(&self, now: Instant) -> Option<&Target> {
         let (target, at) = self.before.as_ref()?;
         (now.saturating_duration_since(*at) < REACTION).then_some(target)
     }
 
-    /// The user has pressed a key, and sees what is selected now.
+    /// Called after a key press, when the user has seen the current selection.
     pub fn clear_target(&mut self) {
         self.before = None;
     }
 }
 
 impl App {
-    /// True for a letter that is no key, or that follows such a letter within a second. It must do nothing.
+    /// True if the key must be ignored: an unbound character, or a letter within a second of a stray one.
     pub(super) fn is_stray_key(&mut self, code: KeyCode, now: Instant) -> bool {
         let KeyCode::Char(letter) = code else {
             self.haste.typed_at = None;

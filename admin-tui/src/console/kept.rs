@@ -1,5 +1,5 @@
-//! Lists that were made already. One picture needs the same list several times, and a list of 500 agents is the most
-//! expensive thing that the console makes.
+//! Grid cache. One frame needs the same grid several times, and building a 500-agent grid is the console's most
+//! expensive operation.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -14,16 +14,16 @@ use super::view::Pane;
 pub struct GridCacheKey {
     pub filter: String,
     pub sort: Option<Sort>,
-    /// The second of the exchange's clock, because times in the rows go on.
+    /// Server time in seconds, because rows show running durations.
     pub second: Option<i64>,
 }
 
-/// The latest list of each part of the screen.
+/// The latest grid of each pane.
 #[derive(Debug, Default)]
 pub struct GridCache(RefCell<BTreeMap<Pane, (GridCacheKey, Arc<Grid>)>>);
 
 impl GridCache {
-    /// The list of a part. It is made anew unless the last one was made in the same way.
+    /// Returns a pane's grid, rebuilding it if the key has changed.
     pub fn get(&self, part: Pane, made: GridCacheKey, make: impl FnOnce() -> Grid) -> Arc<Grid> {
         if let Some((_, grid)) = self.0.borrow().get(&part).filter(|(own, _)| *own == made) {
             return Arc::clone(grid);
@@ -33,7 +33,7 @@ impl GridCache {
         grid
     }
 
-    /// Forgets all lists, because the data or the language may have changed.
+    /// Invalidates all grids, for when the data or language may have changed.
     pub fn clear(&mut self) {
         self.0.get_mut().clear();
     }

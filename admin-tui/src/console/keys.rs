@@ -1,5 +1,4 @@
-//! The table of all commands. Dispatch, key bar, help and the `:` line read the same table, so they
-//! always agree.
+//! Key bindings. Dispatch, the key bar, help and the `:` palette share one table, so they always agree.
 
 use crossterm::event::KeyCode;
 
@@ -8,7 +7,7 @@ use super::past::PastKey;
 use super::target::TargetKind;
 use super::view::View;
 
-/// A deed that concerns the selected thing.
+/// An action on the selected target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verb {
     Pause,
@@ -20,11 +19,11 @@ pub enum Verb {
     Message,
     HelpSeen,
     Acknowledge,
-    /// Lets a caller go first.
+    /// Moves a caller to the front of the queue.
     First,
-    /// Keeps a caller for one agent.
+    /// Reserves a caller for one agent.
     Prefer,
-    /// Lends an agent to a queue.
+    /// Temporarily assigns an agent to a queue.
     Lend,
     /// Opens a configuration form.
     Edit,
@@ -32,98 +31,95 @@ pub enum Verb {
     Invite,
     HangUp,
     Listen,
-    /// Talks to the agent of a call, unheard by the customer.
+    /// Coaches the agent, inaudibly to the customer.
     Whisper,
     Barge,
-    /// Takes the place of the agent in a call.
+    /// Replaces the agent on a call.
     TakeOver,
-    /// Passes on a party of a call.
+    /// Blind transfer.
     PassOn,
-    /// Lets the party ask first that passes on the other one.
+    /// Starts an attended transfer.
     AskFirst,
-    /// Connects the party on hold with the one that was asked.
+    /// Connects the held party to the consulted party.
     Connect,
-    /// Takes the party on hold back.
+    /// Ends the consultation and retrieves the held party.
     TakeBack,
-    /// Lets the party on hold, the one that was asked and the one that asks talk with each other.
+    /// Merges a consultation into a three-way conference.
     JoinAll,
     Park,
-    /// Records a call, or pauses that.
+    /// Starts or pauses recording.
     Record,
-    /// Plays a recording or message at the user's phone.
+    /// Plays a recording or voicemail on the user's phone.
     Hear,
-    /// Makes a link to the recording of a call, for a browser.
+    /// Creates a browser link to a recording.
     Link,
-    /// Puts a finished call up for quality review.
+    /// Submits a completed call for quality review.
     Review,
-    /// Leaves a mark on the recording of a call that is over.
+    /// Scores the recording of a completed call.
     Mark,
-    /// Calls a customer at the phone of a free agent.
+    /// Dials a customer from an available agent's phone.
     Dial,
     CallBack,
     /// Cancels a callback.
     Cancel,
-    /// Hands a message to an agent or queue.
+    /// Assigns a voicemail to an agent or queue.
     Give,
-    /// Resends a message, or queues a set-aside one.
+    /// Resends a message, or queues one that was set aside.
     Retry,
     /// Removes a message from the problem list.
     Dismiss,
     /// Deletes a message.
     Delete,
     Forward,
-    /// Keeps the phones of an extension from ringing.
     Silence,
-    /// Lets them ring again.
     Ring,
-    /// Takes a node or trunk out of use.
+    /// Drains a node or disables a trunk.
     TakeOut,
-    /// Puts a node or trunk back into use.
+    /// Returns a node or trunk to service.
     PutBack,
-    /// Opens hours for a while.
+    /// Temporarily overrides business hours to open.
     Open,
-    /// Closes hours for a while.
+    /// Temporarily overrides business hours to closed.
     Close,
     NightMode,
-    /// Lets hours follow the site again.
+    /// Returns business hours to their configured schedule.
     Follow,
-    /// Puts a customer on the list of a campaign.
     List,
-    /// Gives a case to another owner.
+    /// Reassigns a case.
     Assign,
     /// Adds a note to a case.
     Note,
-    /// Goes on to another step of a case.
+    /// Moves a case to another step.
     Advance,
-    /// Gives a case another date, or a promised call another time.
+    /// Changes a case's due date or a task's scheduled time.
     Date,
-    /// Closes a case.
+    /// Closes a case or conversation.
     Settle,
     Reopen,
-    /// Pauses a campaign.
+    /// Pauses a campaign or lead list.
     Halt,
-    /// Lets a campaign go on.
+    /// Resumes a campaign, lead list or conversation.
     Resume,
-    /// Says who would be called for a campaign, and why.
+    /// Previews who a campaign would call, and why.
     DryRun,
-    /// Takes a task off the list of its campaign.
+    /// Removes a task from its campaign's call list.
     Drop,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConsoleKeyAction {
     Show(View),
-    /// Goes on to the next part of the screen, or to the next view.
+    /// Focuses the next pane or view.
     Next,
-    /// Goes back to the part or view before.
+    /// Focuses the previous pane or view.
     Previous,
-    /// Moves in the list or the details.
+    /// Moves the cursor in a list or detail page.
     Go(CursorMove),
     /// Opens the selected row.
     Open,
     /// Leaves details, help, a filter or a view.
     Back,
-    /// Begins to type a filter, or to look for somebody.
+    /// Starts a filter or global search.
     Find,
     /// Sorts the list by the next column.
     Sort,
@@ -134,12 +130,12 @@ pub enum ConsoleKeyAction {
     DetailPane,
     /// Shows the agents of one team.
     Team,
-    /// Turns the order round.
+    /// Reverses the sort order.
     Turn,
-    /// Looks at another time.
+    /// Navigates the historical views.
     Past(PastKey),
     Help,
-    /// Begins to type a command.
+    /// Opens the command palette.
     Command,
     Undo,
     /// Creates a configuration object.
@@ -150,14 +146,14 @@ pub enum ConsoleKeyAction {
     Import,
     /// Changes the language.
     Language,
-    /// Asks which phone the user sits at.
+    /// Prompts for the user's extension.
     Phone,
-    /// Only shows things from now on, or lets them be changed again.
+    /// Toggles read-only mode.
     ReadOnly,
     /// Turns the threshold bell on or off.
     Bell,
     Quit,
-    /// Does something to the selected thing.
+    /// Acts on the selected target.
     Do(Verb),
     /// Opens the action menu.
     Menu,
@@ -180,11 +176,11 @@ pub struct Binding {
     pub keys: &'static [KeyCode],
     /// The name of the keys, as shown to the user.
     pub name: &'static str,
-    /// Its word on the key bar and behind `:`. Empty if only the help shows it.
+    /// Label in the key bar and the palette. Empty if the command appears only in the help.
     pub word: &'static str,
-    /// Its line in the help.
+    /// Description in the help.
     pub help: &'static str,
-    /// The things that it is for; none for a command that needs no thing.
+    /// The target kinds it applies to; empty if it needs no target.
     pub on: &'static [TargetKind],
     pub act: ConsoleKeyAction,
 }
@@ -208,7 +204,7 @@ use TargetKind::{
     Agent, Call, Callback, Campaign, Case, Customer, Hours, Message, Node, Phone, Talk, Task, Trunk, Unreached,
 };
 
-/// Every command, in the order of the key bar. Sections of the help begin where the things change.
+/// All commands, in key bar order.
 #[rustfmt::skip]
 pub static BINDINGS: &[Binding] = bindings![
     "Enter" [Enter, Right] "open" "open the selected row" [] ConsoleKeyAction::Open;
@@ -339,13 +335,13 @@ pub static BINDINGS: &[Binding] = bindings![
 ];
 
 impl Binding {
-    /// True if the command is for a thing of this kind, or needs none.
+    /// True if the command applies to this target kind, or needs no target.
     pub fn applies_to(&self, kind: Option<TargetKind>) -> bool {
         self.on.is_empty() || kind.is_some_and(|kind| self.on.contains(&kind))
     }
 }
 
-/// The command that a key gives while a thing of this kind is selected.
+/// The binding of a key, given the selected target's kind.
 pub fn find_binding(code: KeyCode, kind: Option<TargetKind>) -> Option<&'static Binding> {
     let mut all = BINDINGS.iter();
     all.find(|binding| binding.applies_to(kind) && binding.keys.contains(&code))

@@ -1,6 +1,6 @@
-//! Local copies of the board, the agents and the calls, updated from `GET /v1/live`.
+//! Local copies of the dashboard, agents and calls, updated from `GET /v1/live`.
 //!
-//! They belong to the request threads, so no key waits for parsing or merging.
+//! The request threads own them, so parsing and merging never delay input.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -23,7 +23,7 @@ pub struct Mirrors {
 }
 
 impl Mirrors {
-    /// Updates a list; `None` if the topic has to be fetched whole.
+    /// Updates a list incrementally; `None` if the topic needs a full fetch.
     pub fn fetch(&self, client: &Client, ask: &FetchRequest) -> Option<Result<TopicResponse, Failure>> {
         let (list, mirror) = match ask.topic {
             Topic::Board => ("board", &self.board),
@@ -39,7 +39,7 @@ impl Mirrors {
         if let Some((_, query)) = ask.path.split_once('?') {
             path.extend(["&", query]);
         }
-        // On a slow link or a busy node, a whole list would never arrive within the failover timeout. The board
+        // On a slow link or a busy node, a whole list would never arrive within the failover timeout. The dashboard
         // keeps that timeout, and detects a failed node.
         let client = match mirror.is_current || ask.topic == Topic::Board {
             true => client.clone(),
@@ -57,7 +57,7 @@ impl Mirrors {
     }
 }
 
-/// One list, of which only the matching map has rows.
+/// One mirrored list; only the map for its topic is populated.
 #[derive(Default)]
 struct Mirror {
     cursor: String,

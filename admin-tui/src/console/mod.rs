@@ -1,24 +1,24 @@
-//! `strowger console`: the screen of supervisors. A loop passes keys, answers and events to the [`app`],
-//! carries out its effects and draws the screen.
+//! `strowger console`: the supervisor TUI. An event loop passes keys, responses and events to the [`app`], runs its
+//! effects and redraws the screen.
 //!
 //! | Module | Content |
 //! |---|---|
 //! | [`app`] | state; messages in, effects out |
-//! | [`act`], [`ask`] | acts on the selected thing, and the questions that they need |
+//! | [`action`], [`prompt`] | actions on the selected row, and their input prompts |
 //! | [`form`], [`page`] | forms, configuration history and imports, with their requests |
 //! | [`resource`] | generic lists and actions, derived from the API's declarations |
-//! | [`passing`] | transfers that have begun, and how they end |
-//! | [`view`], [`target`] | screens and their lists; things that rows stand for |
-//! | [`keys`], [`mouse`] | the table of all commands; clicks |
-//! | [`need`], [`haste`] | which commands make sense now; rows that move under the hand |
-//! | [`words`] | the language of the screen |
-//! | [`model`], [`trial`] | the latest answers |
-//! | [`wants`], [`paths`], [`due`] | the data that the screen shows, and which requests for it are due |
-//! | [`grid`], [`kept`] | lists: columns, filter, order, selection; lists that were made already |
-//! | [`views`] | content of each list, and of each thing that is opened |
-//! | [`draw`] | the screen |
+//! | [`transfers`] | pending transfers and their results |
+//! | [`view`], [`target`] | views and their lists; the entities behind rows |
+//! | [`keys`], [`mouse`] | key bindings; mouse input |
+//! | [`key_priority`], [`input_guard`] | which keys apply; guards against stray keys and moving rows |
+//! | [`i18n`] | translations |
+//! | [`model`], [`dry_run`] | the latest responses |
+//! | [`subscriptions`], [`paths`], [`scheduler`] | the data that the screen needs, and when to fetch it |
+//! | [`grid`], [`grid_cache`] | lists: columns, filter, order, selection; their cache |
+//! | [`views`] | content of each list and detail page |
+//! | [`draw`] | rendering |
 //! | [`feed`], [`mirror`] | requests and the event stream; incrementally updated lists |
-//! | [`terminal`] | sets up the terminal and restores it |
+//! | [`terminal`] | terminal setup and restoration |
 
 mod act;
 pub(crate) mod app;
@@ -70,7 +70,7 @@ use draw::Theme;
 use terminal::Screen;
 use words::Languages;
 
-/// How the user wants the console.
+/// Console options.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct ConsoleArgs {
     /// Language: en, zh or a translation file; defaults to your locale. Press L to switch
@@ -111,7 +111,7 @@ pub fn run(client: Client, wanted: &ConsoleArgs) -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(broken)?;
     let watching = watch(client, app, !wanted.no_mouse);
     let ended = runtime.block_on(watching).map_err(broken);
-    // Unfinished requests are not needed any more.
+    // Do not wait for in-flight requests.
     runtime.shutdown_background();
     ended
 }
@@ -119,7 +119,7 @@ pub fn run(client: Client, wanted: &ConsoleArgs) -> Result<(), Failure> {
 fn has_desktop() -> bool {
     let is_set = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
     if cfg!(target_os = "macos") {
-        // Over SSH they would open where the user does not sit.
+        // Over SSH, a browser would open on the remote host.
         return !is_set("SSH_CONNECTION");
     }
     ["DISPLAY", "WAYLAND_DISPLAY"].into_iter().any(is_set)
@@ -167,21 +167,21 @@ async fn watch(client: Client, mut app: App, with_mouse: bool) -> io::Result<()>
                 Effect::Form(job) => form::job::spawn(&client, job, &to),
                 Effect::Link(call) => feed::create_link(&client, call, &to),
                 Effect::Copy(text) => screen.copy_to_clipboard(&text)?,
-                // The link stays on the screen, for the case that no browser opens.
+                // The link stays on screen in case no browser opens.
                 Effect::Browse(link) => drop(spawn_blocking(move || open::that_detached(link))),
             }
         }
-        // Times on the screen go on with every second; otherwise nothing is drawn while nothing changes.
+        // Redraw only on a change, or once a second to advance the timers.
         let clock = app.model.clock_ms(now).map(|ms| ms / 1_000);
         let is_due = drawn.is_none_or(|at| now.duration_since(at) >= limits::DRAW_INTERVAL);
         let is_new = app.is_dirty || clock != second;
         if !is_new {
             continue;
         }
-        // Answers to requests that were sent together are drawn together, unless one of them is late.
+        // Draw the responses to concurrent requests together, unless one is late.
         let undrawn = now.duration_since(*undrawn_since.get_or_insert(now));
         let is_whole = !app.model.books.is_waiting() || undrawn >= limits::TICK_INTERVAL;
-        // Several messages in a row are drawn once, after the last of them. Keys never wait for data.
+        // Coalesce queued messages into one redraw. User input never waits for data.
         if (is_of_user && keys.is_empty()) || (is_due && is_whole && messages.is_empty()) {
             let mut shown = None;
             screen.terminal.draw(|frame| shown = Some(draw::draw(frame, &app, theme, now)))?;
@@ -195,7 +195,7 @@ async fn watch(client: Client, mut app: App, with_mouse: bool) -> io::Result<()>
     }
 }
 
-/// Passes on what the terminal sends. It is a task of its own, because each look at this stream waits for a lock.
+/// Forwards terminal events. It runs as a separate task, because each poll of this stream takes a lock.
 async fn read_keys(to: mpsc::Sender<io::Result<Event>>) {
     let mut events = EventStream::new();
     while let Some(event) = events.next().await {
@@ -209,7 +209,7 @@ fn input(event: Event) -> Option<Msg> {
     match event {
         Event::Key(key) => Some(Msg::Key(key)),
         Event::Mouse(mouse) => match mouse.kind {
-            // These come in hundreds while the mouse moves.
+            // Moving the mouse generates hundreds of these.
             MouseEventKind::Moved | MouseEventKind::Drag(_) | MouseEventKind::Up(_) => None,
             _ => Some(Msg::Mouse(mouse)),
         },

@@ -1,5 +1,5 @@
-//! The console's data: the latest answers of the exchange. Views read it and compute no figures
-//! of their own, so that a figure has the same value wherever it is shown.
+//! The console's data: the latest API responses. Views compute no statistics of their own, so a metric has the same
+//! value wherever it is shown.
 
 use std::time::{Duration, Instant};
 
@@ -20,12 +20,12 @@ use crate::text;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Topic {
-    /// The content of the first screen.
+    /// The overview dashboard.
     Board,
     Agents,
     /// Live calls.
     Calls,
-    /// Callers who gave up and were not reached since.
+    /// Abandoned callers who have not been reached since.
     Unreached,
     Callbacks,
     Mailboxes,
@@ -50,19 +50,19 @@ pub enum Topic {
     Resource,
     Adherence,
     Hours,
-    /// Customers that were looked for.
+    /// Customer search results.
     Customers,
-    /// One customer with the latest contacts.
+    /// One customer with recent interactions.
     Card,
-    /// The records of that customer.
+    /// That customer's custom records.
     Belongings,
-    /// The cases of that customer.
+    /// That customer's cases.
     OwnCases,
-    /// The changes of the customer or case that is open.
+    /// Change history of the open customer or case.
     Versions,
-    /// A call that is over.
+    /// A completed call.
     Talk,
-    /// Today's figures of the queue or agent that is open, for the outcomes.
+    /// Today's outcome statistics for the open queue or agent.
     Outcomes,
     /// The calls with one of these outcomes.
     Talks,
@@ -79,29 +79,29 @@ pub enum Topic {
     Tasks,
     /// One task with its calls.
     Task,
-    /// The customers about whom the rule of a campaign is.
+    /// The customers matched by a campaign's rule.
     Trial,
-    /// The four steps, and the segments of customers.
+    /// The sales funnel and customer segments.
     Steps,
     /// The customers of a segment.
     Members,
     /// The operations that the user may use.
     Permissions,
-    /// Calls that are still to be written to a company's own system.
+    /// Calls awaiting write-back to the external CRM.
     Unwritten,
     /// Targets and canaries.
     Targets,
     Recordings,
-    /// The list of a replay, a day or a full-text search.
+    /// Results of a replay, daily statistics or a full-text search.
     Past,
-    /// The hours of its selected row, or a SIP ladder.
+    /// Hourly statistics of the row selected in [`Topic::Historical`], or a SIP ladder.
     PastDetail,
     /// Finished calls that match a search.
     History,
 }
 
 impl Topic {
-    /// Topics that are about the thing that is open, and nothing else.
+    /// Topics scoped to the open target.
     pub const OF_ONE: [Self; 9] = [
         Self::Review,
         Self::Transcript,
@@ -114,7 +114,7 @@ impl Topic {
         Self::Task,
     ];
 
-    /// How closely the screen follows it.
+    /// The topic's refresh policy.
     pub fn freshness(self) -> Freshness {
         match self {
             Self::Board
@@ -135,7 +135,7 @@ impl Topic {
             | Self::Customers
             | Self::Campaigns
             | Self::LeadLists
-            // The next part is asked for, until there is none.
+            // Polled page by page until the dry run is complete.
             | Self::Trial => Freshness::Live,
             Self::Card
             | Self::Belongings
@@ -161,7 +161,7 @@ impl Topic {
         }
     }
 
-    /// True if a node may have much to read for an answer.
+    /// True if the query may be expensive for the node.
     pub fn is_slow(self) -> bool {
         matches!(
             self,
@@ -180,8 +180,7 @@ impl Topic {
     }
 }
 
-/// Something that the exchange has told about one thing. The answer itself does not name the thing, but the path at
-/// which it was asked for does.
+/// A response tagged with its request path, because the body does not identify its subject.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct PathResponse<T> {
     path: String,
@@ -194,31 +193,31 @@ impl<T> PathResponse<T> {
         Self { path, value }
     }
 
-    /// The value, if it was told at this path.
+    /// The value, if it was fetched from `path`.
     pub fn for_path(&self, path: &str) -> Option<&T> {
         (self.path == path).then_some(&self.value)
     }
 }
 
-/// The records of one kind that belong to a customer, the newest first.
+/// A customer's records of one kind, newest first.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CustomerRecords {
     pub kind: api::Kind,
     pub records: Vec<api::Record>,
 }
 
-/// Cases of the last 30 days: what makes people call.
+/// Call reasons: case counts for the last 30 days.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct CaseCauses {
     pub kinds: Vec<api::CaseCount>,
     pub products: Vec<api::CaseCount>,
 }
 
-/// Customers by the four steps, and by segment.
+/// Customer counts by funnel stage and segment.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FunnelData {
     pub steps: api::SalesFunnel,
-    /// The segments, with the last look at all customers.
+    /// The segments, with the latest re-segmentation run.
     pub segments: api::CustomerSegments,
 }
 
@@ -278,7 +277,7 @@ pub enum TopicResponse {
     Unwritten(Vec<PendingWriteBack>),
     Targets((Vec<KpiTarget>, Vec<Canary>)),
     Recordings(Vec<Recording>),
-    /// To [`Topic::Past`] or [`Topic::PastDetail`].
+    /// For [`Topic::Historical`] or [`Topic::HistoricalDetail`].
     Past(Topic, Box<PastResponse>),
     History(PathResponse<Option<api::CdrPage>>),
 }
@@ -335,8 +334,8 @@ impl TopicResponse {
     }
 }
 
-/// The topics that an event of this type may concern; none if it may concern all. Those of [`Topic::OF_ONE`] are
-/// concerned only if the event names the thing.
+/// The topics that an event type may invalidate; empty means all. Those in [`Topic::TARGET_SCOPED`] are invalidated
+/// only if the event refers to the open target.
 pub fn affected_topics(event: &str) -> &'static [Topic] {
     match event.split('.').next().unwrap_or_default() {
         "agent" => &[Topic::Board, Topic::Agents],
@@ -375,7 +374,7 @@ pub struct Model {
     pub unreached: Vec<AbandonedCaller>,
     pub callbacks: Vec<Callback>,
     pub mailboxes: Vec<Mailbox>,
-    /// The messages of the mailbox that is open.
+    /// Messages in the open mailbox.
     pub messages: Vec<VoicemailMessage>,
     pub phones: Vec<Registration>,
     pub nodes: Vec<Node>,
@@ -394,34 +393,34 @@ pub struct Model {
     pub adherence: Vec<api::Adherence>,
     pub hours: Vec<Hours>,
     pub customers: Vec<Customer>,
-    /// The customer who is open.
+    /// The open customer.
     pub card: Option<Box<CustomerCard>>,
     pub belongings: PathResponse<Vec<CustomerRecords>>,
     pub own_cases: PathResponse<CasePage>,
     pub versions: PathResponse<Vec<PastVersion>>,
-    /// The call that is open and over.
+    /// The open completed call.
     pub talk: Option<Box<Cdr>>,
-    /// Today's figures of the queue or agent that is open.
+    /// Today's statistics for the open queue or agent.
     pub outcomes: PathResponse<Vec<CallStats>>,
     /// The calls with one of its outcomes.
     pub talks: PathResponse<Vec<Cdr>>,
     pub cases: CasePage,
-    /// The case that is open.
+    /// The open case.
     pub case: Option<Box<Case>>,
     pub case_kinds: Vec<CaseKind>,
     pub causes: CaseCauses,
     pub campaigns: Vec<Campaign>,
-    /// Lead lists of the campaign that is open.
+    /// Lead lists of the open campaign.
     pub lead_lists: Vec<api::LeadList>,
-    /// Tasks of the campaign that is open.
+    /// Tasks of the open campaign.
     pub tasks: PathResponse<TaskPage>,
-    /// The task that is open.
+    /// The open task.
     pub task: Option<Box<Task>>,
-    /// The dry run that is open.
+    /// The open dry run.
     pub trial: DryRunProgress,
-    /// Customers by step and segment.
+    /// Customer counts by funnel stage and segment.
     pub steps: Box<FunnelData>,
-    /// Customers of the segment that is open.
+    /// Customers in the open segment.
     pub members: PathResponse<Vec<Customer>>,
     pub permissions: Permissions,
     pub unwritten: Vec<PendingWriteBack>,
@@ -430,15 +429,14 @@ pub struct Model {
     pub recordings: Vec<Recording>,
     /// The latest search of finished calls.
     pub history: PathResponse<Option<api::CdrPage>>,
-    /// Replay, daily figures, full-text search and SIP ladders.
+    /// Replay, daily statistics, full-text search and SIP ladders.
     pub past: PastModel,
-    /// Which requests are due.
     pub books: FetchScheduler,
     clock: Option<(i64, Instant)>,
     zone: Option<TimeZone>,
 }
 
-/// Puts a value in the place of another one. True if they differ.
+/// Stores `value` in `slot`. True if it changed.
 fn put<T: PartialEq>(place: &mut T, value: T) -> bool {
     let differs = *place != value;
     *place = value;
@@ -446,7 +444,7 @@ fn put<T: PartialEq>(place: &mut T, value: T) -> bool {
 }
 
 impl Model {
-    /// Stores an answer. False if it says what is known already, so that nothing has to be drawn.
+    /// Stores a response. False if nothing changed, so no redraw is needed.
     pub fn update(&mut self, answer: TopicResponse, now: Instant) -> bool {
         self.books.on_response(answer.topic(), now);
         match answer {
@@ -512,31 +510,31 @@ impl Model {
         is_new
     }
 
-    /// The time zone of the site; UTC until a node has told it.
+    /// The site's time zone; UTC until a node has reported it.
     pub fn zone(&self) -> TimeZone {
         self.zone.clone().unwrap_or(TimeZone::UTC)
     }
 
-    /// A time by the clock of the site.
+    /// Formats a timestamp in the site's time zone.
     pub fn local_time(&self, time: &str) -> String {
         text::local(time, &self.zone())
     }
 
-    /// The time now, on the clock of the exchange, in milliseconds since 1970.
+    /// Current server time, in Unix milliseconds.
     pub fn clock_ms(&self, now: Instant) -> Option<i64> {
         let (at, seen) = self.clock?;
         let passed = i64::try_from(now.saturating_duration_since(seen).as_millis()).ok()?;
         Some(at.saturating_add(passed))
     }
 
-    /// Milliseconds since `time`, on the clock of the exchange.
+    /// Milliseconds since `time`, by the server's clock.
     pub fn since_ms(&self, time: &str, now: Instant) -> Option<u64> {
         let then = text::instant_ms(time)?;
         let passed = self.clock_ms(now)?.saturating_sub(then);
         u64::try_from(passed.max(0)).ok()
     }
 
-    /// Milliseconds until `time`, on the clock of the exchange; `None` once it has come.
+    /// Milliseconds until `time`, by the server's clock; `None` once it has passed.
     pub fn until_ms(&self, time: &str, now: Instant) -> Option<u64> {
         let left = text::instant_ms(time)?.checked_sub(self.clock_ms(now)?)?;
         u64::try_from(left).ok().filter(|left| *left > 0)
@@ -561,14 +559,14 @@ impl Model {
         }
     }
 
-    /// A customer as the exchange has told of one: open, looked for, or in a segment.
+    /// Finds a customer in the open record, the search results or the open segment.
     pub fn customer(&self, id: &str) -> Option<&Customer> {
         let card = self.card.iter().map(|card| &card.customer);
         let listed = self.customers.iter().chain(&self.members.value);
         card.chain(listed).find(|one| one.id == id)
     }
 
-    /// A case as it was shown last: open, in the list, or on the card of its customer.
+    /// The newest cached version of a case, from the open case, the list or the customer record.
     pub fn find_case(&self, id: &str) -> Option<&Case> {
         let listed = self.cases.cases.iter().chain(&self.own_cases.value.cases);
         let known = self.case.as_deref().into_iter().chain(listed);
@@ -582,7 +580,7 @@ impl Model {
         self.lead_lists.iter().find(|list| list.campaign == campaign && list.name == name)
     }
 
-    /// A task as it was shown last.
+    /// The newest cached version of a task.
     pub fn find_task(&self, id: &str) -> Option<&Task> {
         let listed = self.tasks.value.tasks.iter();
         let known = self.task.as_deref().into_iter().chain(listed);
@@ -594,7 +592,7 @@ impl Model {
         self.board.queues.iter().find(|queue| queue.name == name)
     }
 
-    /// The queue whose callers the board has.
+    /// The queue whose callers the dashboard lists.
     pub fn shown_queue(&self) -> Option<&api::BoardQueue> {
         self.queue(self.board.queue.as_deref()?)
     }
@@ -603,7 +601,7 @@ impl Model {
         self.campaigns.iter().find(|campaign| campaign.name == name)
     }
 
-    /// True if a time was still to come when the exchange answered last.
+    /// True if `time` was in the future at the last dashboard response.
     pub fn is_future(&self, time: &str) -> bool {
         let now = self.clock.map(|(at, _)| at);
         text::instant_ms(time).is_some_and(|time| now.is_some_and(|now| time > now))

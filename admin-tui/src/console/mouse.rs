@@ -1,4 +1,4 @@
-//! The mouse: every row, heading and key on the screen can be clicked, and the wheel moves in the list below it.
+//! Mouse input: rows, headings and key hints are clickable, and the wheel scrolls the list under the pointer.
 
 use std::time::Instant;
 
@@ -10,19 +10,19 @@ use super::grid::CursorMove;
 use super::keys::ConsoleKeyAction;
 use super::view::{Pane, View};
 
-/// Rows by which a turn of the wheel moves.
+/// Rows scrolled per wheel notch.
 const WHEEL_ROWS: usize = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClickAction {
-    /// That of this key.
+    /// Acts like this key press.
     Key(KeyCode),
     /// Selects a row, and opens it if it was selected.
     Row(Pane, usize),
-    /// Sorts the list by a column, or turns its order round.
+    /// Sorts by a column, or reverses the sort order.
     Head(Pane, usize),
     Show(View),
-    /// Chooses an answer of the question that is open.
+    /// Picks an option in the open prompt.
     Answer(usize),
 }
 
@@ -35,7 +35,7 @@ pub struct HitArea {
 impl App {
     pub(super) fn handle_mouse(&mut self, mouse: MouseEvent, now: Instant) -> Vec<Effect> {
         let place = Position::new(mouse.column, mouse.row);
-        // The spot that was drawn last lies on top.
+        // The area drawn last is on top.
         let mut spots = self.drawn.spots.iter().rev();
         let spot = spots.find(|spot| spot.area.contains(place));
         let hit = spot.map(|spot| spot.hit);
@@ -59,7 +59,7 @@ impl App {
             }
             (ClickAction::Answer(index), Mode::Form(form)) => form.focus = index,
             (ClickAction::Answer(index), Mode::Page(super::page::Page::History(page))) => page.selected = index,
-            // Nothing behind a question or the help can be clicked.
+            // Modal dialogs block clicks on the view behind them.
             (
                 _,
                 Mode::Ask(_)

@@ -1,5 +1,5 @@
-//! The commands that make sense for the selected thing now, and their order by need. The key line offers these; the
-//! other keys stay in the help and behind `:`.
+//! Which commands currently apply to the selected target, and their priority. The key bar offers these; the rest remain
+//! in the help and the palette.
 
 use strowger_api::ops::{self, Operation};
 
@@ -7,7 +7,7 @@ use super::keys::Verb;
 use super::model::Model;
 use super::target::{Target, TargetKind};
 
-/// The place of a command on the key line, the lowest first; `None` if it makes no sense for the thing now.
+/// A command's rank in the key bar, lowest first; `None` if it does not currently apply to the target.
 pub fn key_priority(model: &Model, verb: Verb, target: &Target) -> Option<u8> {
     match target.kind {
         _ if verb == Verb::Acknowledge => {
@@ -134,7 +134,7 @@ pub fn operation(model: &Model, verb: Verb, kind: TargetKind) -> Option<&'static
     })
 }
 
-/// The customer waits for a call; and a case that is overdue needs somebody with time, or another date.
+/// Dialling ranks first, since the customer expects a call. An overdue case needs reassigning or rescheduling.
 fn of_case(model: &Model, verb: Verb, id: &str) -> Option<u8> {
     let case = model.find_case(id);
     let is_closed = case.is_some_and(|case| case.state == "closed");
@@ -206,7 +206,7 @@ fn of_call(model: &Model, verb: Verb, id: &str) -> Option<u8> {
         Verb::Listen => (!waits).then_some(0),
         Verb::HangUp if is_silent => Some(1),
         Verb::HangUp => Some(4),
-        // Somebody asks a third party, and the other one is on hold.
+        // During a consultation the other party is on hold.
         Verb::Connect | Verb::TakeBack | Verb::JoinAll => (state == "held").then_some(2),
         Verb::Whisper | Verb::Barge | Verb::TakeOver | Verb::PassOn => (!waits).then_some(3),
         Verb::Hear | Verb::Link => recording.map(|_| 6),

@@ -9,7 +9,7 @@ use self::history::{HistoryPage, HistoryPhase};
 use self::import::ImportPage;
 use super::words::english;
 
-/// A key's name and code, and the English word for what it does.
+/// A key's name and code, and its English label.
 pub type PageKey = ((&'static str, KeyCode), &'static str);
 
 pub const ENTER: (&str, KeyCode) = ("Enter", KeyCode::Enter);

@@ -1,4 +1,4 @@
-//! Transfers that the user has begun. Each of them counts as done only when an event says so.
+//! Tracks transfers started by the user. A transfer completes only when an event confirms it.
 
 use std::time::Instant;
 
@@ -9,7 +9,7 @@ use super::app::{App, Effect};
 use crate::error::Failure;
 use crate::transfer::{Transfer, TransferResult};
 
-/// The transfer that a deed begins or completes.
+/// The transfer that an action starts or completes.
 fn transfer_of(deed: &UserAction) -> Option<Transfer> {
     match &deed.order {
         WriteRequest::Command(action) => Transfer::from_action(action),
@@ -18,7 +18,7 @@ fn transfer_of(deed: &UserAction) -> Option<Transfer> {
 }
 
 impl App {
-    /// Notes transfers before they are sent, because the event of their end may come before the answer.
+    /// Registers transfers before sending, because the completion event may arrive before the response.
     pub(super) fn track_transfers(&mut self, effects: &[Effect]) {
         for effect in effects {
             let Effect::Do(deed) = effect else {
@@ -35,7 +35,7 @@ impl App {
         }
     }
 
-    /// Takes in the answer to a deed. A transfer that was accepted has only begun.
+    /// Handles an action's response. An accepted transfer is still pending.
     pub(super) fn on_action_response(&mut self, deed: UserAction, outcome: Result<(), Failure>, now: Instant) {
         if transfer_of(&deed).is_some() {
             if outcome.is_ok() {
@@ -48,7 +48,7 @@ impl App {
         self.show_result(deed, outcome, now);
     }
 
-    /// Tells the user of the transfers that have ended with this event.
+    /// Reports the transfers that this event ends.
     pub(super) fn end_transfers(&mut self, event: &Event, now: Instant) {
         for deed in std::mem::take(&mut self.passing) {
             let Some(ending) = transfer_of(&deed).and_then(|one| one.result(event)) else {
@@ -68,7 +68,7 @@ impl App {
         }
     }
 
-    /// Events may have been missed, so the end of a transfer may never be told.
+    /// Called when events may have been missed, so a transfer's result may never arrive.
     pub(super) fn mark_transfers_unknown(&mut self) {
         if let Some(deed) = std::mem::take(&mut self.passing).pop() {
             let values = [("deed", deed.what.as_str())];

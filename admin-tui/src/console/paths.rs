@@ -1,12 +1,12 @@
-//! Paths of the interface for data about the thing that is open. Requests and views use the same ones, so that a view
-//! never shows the data of another thing.
+//! API paths for data about the open target. Requests and views share them, so a view never shows another target's
+//! data.
 
 use strowger_api::ops;
 
 use super::target::{Target, TargetKind};
 use crate::limits;
 
-/// The changes of a customer or case.
+/// Change history of a customer or case.
 pub fn versions(target: &Target) -> String {
     match target.kind {
         TargetKind::Case => ops::case_history(&target.id).to_string(),
@@ -14,13 +14,13 @@ pub fn versions(target: &Target) -> String {
     }
 }
 
-/// The cases of a customer, those that are closed as well.
+/// A customer's cases, including closed ones.
 pub fn customer_cases(customer: &str) -> String {
     let limit = limits::BELONGINGS_SHOWN;
     ops::case_list().param("customer", customer).param("state", "all").param("limit", limit).to_string()
 }
 
-/// The tasks of a campaign, perhaps only those in one state.
+/// A campaign's tasks, optionally filtered by state.
 pub fn tasks(target: &Target) -> String {
     let limit = limits::TASKS_SHOWN;
     let (state, campaign) = match target.id.split_once(' ') {
@@ -30,7 +30,7 @@ pub fn tasks(target: &Target) -> String {
     ops::task_list().param("campaign", campaign).param("state", state).param("limit", limit).to_string()
 }
 
-/// Today's figures of a queue or an agent, with the outcomes of the talks; `None` for other things.
+/// Today's statistics, including call outcomes, for a queue or agent; `None` for other targets.
 pub fn outcomes(target: &Target) -> Option<String> {
     let of = match target.kind {
         TargetKind::Queue => "queue",
@@ -48,7 +48,7 @@ pub fn outcomes(target: &Target) -> Option<String> {
     )
 }
 
-/// The calls that figures count for an outcome.
+/// The calls behind an outcome's count.
 pub fn outcome_calls(target: &Target) -> String {
     let mut parts = target.id.split('\t');
     let mut next = || parts.next().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! The things that rows stand for. A key acts on the thing of the selected row, wherever that row is.
+//! The entities that rows represent. A key acts on the selected row's target, whichever view shows it.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TargetKind {
@@ -7,7 +7,7 @@ pub enum TargetKind {
     Agent,
     /// A live call.
     Call,
-    /// A caller who gave up and was not reached since.
+    /// An abandoned caller who has not been reached since.
     Unreached,
     Callback,
     Mailbox,
@@ -24,28 +24,28 @@ pub enum TargetKind {
     Resource,
     Hours,
     Customer,
-    /// A call that is over.
+    /// A completed call.
     Talk,
-    /// A row of a replay or of a day's figures. Live actions do not apply to it.
+    /// A row of a replay or of daily statistics. Live actions do not apply to it.
     Past,
     /// A call's SIP ladder, or one of its steps as `CALL#STEP`.
     Ladder,
     Review,
-    /// Today's calls with an outcome. The id has `queue` or `agent`, its name, the beginning of the day and the
-    /// outcome, with tabs between them.
+    /// Today's calls with an outcome. The id is tab-separated: `queue` or `agent`, its name, the start of the day and
+    /// the outcome.
     Talks,
     Case,
-    /// The cases in which a text stands, as the filter of their list finds them.
+    /// The cases that match a list filter.
     Cases,
     Campaign,
-    /// The tasks of a campaign that are in a state. The id has the state, a blank and the name of the campaign.
+    /// A campaign's tasks in one state, as `STATE CAMPAIGN`.
     Tasks,
     /// A lead list, as `CAMPAIGN/LIST`.
     LeadList,
     Task,
-    /// The customers about whom the rule of a campaign is.
+    /// The customers matched by a campaign's rule.
     Trial,
-    /// One of the four steps from a name to a sale.
+    /// One of the four stages of the sales funnel.
     Step,
     Segment,
     /// The inspected JSON value, by its title.
@@ -57,7 +57,7 @@ pub enum TargetKind {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Target {
     pub kind: TargetKind,
-    /// Its id or name. It stays the same when the row moves.
+    /// Id or name; stable when the row moves.
     pub id: String,
 }
 

@@ -21,7 +21,7 @@ pub struct Screen {
 }
 
 impl Screen {
-    /// Sets up the terminal. Without the mouse, the terminal itself marks and copies text.
+    /// Sets up the terminal. Without mouse capture, the terminal's own text selection works.
     pub fn enter(with_mouse: bool) -> io::Result<Self> {
         HOOK.call_once(|| {
             let before = std::panic::take_hook();
@@ -46,8 +46,7 @@ impl Screen {
         execute!(io::stdout(), crossterm::style::Print('\x07'))
     }
 
-    /// Puts a text on the clipboard of the machine at which the user sits (OSC 52). Some terminals do not permit
-    /// that, and say nothing.
+    /// Copies text to the user's local clipboard (OSC 52). Some terminals silently ignore this.
     pub fn copy_to_clipboard(&mut self, text: &str) -> io::Result<()> {
         execute!(io::stdout(), CopyToClipboard::to_clipboard_from(text))
     }

@@ -1,4 +1,4 @@
-//! The whole console on a drawn screen. Here is its look; [`acts`] is about keys and clicks.
+//! Console tests against a rendered screen. This module covers rendering; [`input`] covers keys and clicks.
 
 mod acts;
 mod bulk;
@@ -27,18 +27,18 @@ use crate::endpoint::Endpoint;
 use crate::error::{Exit, Failure};
 use crate::text;
 
-/// The time on the clock of the exchange: 14:32:07 in Shanghai.
+/// Server time: 14:32:07 in Shanghai.
 const AT: &str = "2026-11-22T06:32:07.000Z";
 
-/// The sizes at which supervisors work, and the smallest one.
+/// Typical terminal sizes, and the minimum.
 const SIZES: [(u16, u16); 3] = [(80, 24), (120, 30), (60, 12)];
 
-/// An answer of the exchange.
+/// Deserialises an API fixture.
 fn made<T: DeserializeOwned>(value: Value) -> T {
     serde_json::from_value(value).expect("the form of the interface")
 }
 
-/// The time so many seconds ago.
+/// The timestamp `seconds` before [`AT`].
 fn ago(seconds: i64) -> String {
     let now = text::instant_ms(AT).expect("a time");
     let then = jiff::Timestamp::from_millisecond(now - 1_000 * seconds);
@@ -72,7 +72,7 @@ fn caller(call: u64, from: &str, waited: i64, why: &str) -> Value {
     json!({ "call": format!("call_{call}"), "from": from, "since_at": ago(waited), "why": why })
 }
 
-/// A rush hour: so many wait, nobody is free for them, and a node is down.
+/// Peak load: `waiting` callers, no available agent, and one node down.
 fn board(waiting: u64) -> Board {
     let mut first = caller(2, "01062345761", 21, "kept");
     first["name"] = json!("王伟 北京朝阳区食品");
@@ -145,7 +145,7 @@ fn endpoint(address: &str) -> Endpoint {
     Endpoint::parse(&format!("http://{address}:8080")).expect("a fine URL")
 }
 
-/// The answers of the exchange to all that the console can ask.
+/// Fixture responses for the console's requests.
 fn answers() -> Vec<TopicResponse> {
     let (customer, queue) = ("王伟", "客户服务");
     let known = json!({ "id": "c1", "name": customer, "tier": "VIP", "tags": [], "version": 1,
@@ -203,7 +203,7 @@ fn answers() -> Vec<TopicResponse> {
     ]
 }
 
-/// A console that is attached to a busy exchange.
+/// A console connected to a busy PBX.
 struct Desk {
     app: App,
     now: Instant,
@@ -227,14 +227,14 @@ impl Desk {
         self.send(Msg::Answered(Box::new(answer), endpoint("127.0.0.1")));
     }
 
-    /// Presses a key. Returns the effects, without requests for data.
+    /// Presses a key and returns the effects, excluding fetches.
     fn key(&mut self, code: KeyCode) -> Vec<Effect> {
         let mut effects = self.send(Msg::Key(KeyEvent::new(code, KeyModifiers::NONE)));
         effects.retain(|effect| !matches!(effect, Effect::Ask(_)));
         effects
     }
 
-    /// Presses one key after the other. Line feed, escape and arrows stand for their keys.
+    /// Presses keys in sequence. Newline, tab, escape and `↓` map to the corresponding keys.
     fn keys(&mut self, keys: &str) -> Vec<Effect> {
         let codes = keys.chars().map(|key| match key {
             '\n' => KeyCode::Enter,
@@ -274,7 +274,7 @@ impl Desk {
     }
 }
 
-/// Asserts that the screen has these words, and that it looks as recorded.
+/// Asserts that the screen contains the `expected` strings and matches its snapshot.
 fn assert_look(desk: &mut Desk, name: &str, size: (u16, u16), words: &[&str]) {
     let screen = desk.screen(size);
     for word in words {
@@ -451,7 +451,7 @@ fn problems_name_people_and_leave_no_line_empty() {
     assert!(screen.contains("示忙超时：赵强"), "{screen}");
 }
 
-/// The same board, on which no queue has missed its goal.
+/// Lowers the service-level goals so that every queue meets its goal.
 fn within_goal(mut board: Board) -> Board {
     for queue in &mut board.queues {
         queue.sl_goal_permille = Some(500);
@@ -582,7 +582,7 @@ fn selection_shows_without_colours() {
     let buffer = desk.draw((80, 24), false);
     let is_plain = |cell: &ratatui::buffer::Cell| (cell.fg, cell.bg) == (Color::Reset, Color::Reset);
     assert!(buffer.content.iter().all(is_plain));
-    // Title, figures, lists and headings are above the first row.
+    // The title, statistics, tabs and headings precede the first row.
     let (first, second) = (&buffer[(3, 4)], &buffer[(3, 5)]);
     assert!(first.modifier.contains(Modifier::REVERSED));
     assert!(!second.modifier.contains(Modifier::REVERSED));

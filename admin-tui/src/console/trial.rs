@@ -1,14 +1,14 @@
-//! The dry run of a campaign. The exchange looks at some thousand customers for each request; the parts are added up
-//! here, until all customers were looked at.
+//! Campaign dry run. The server evaluates a few thousand customers per request; the pages are accumulated here until
+//! all have been evaluated.
 
 use strowger_api::{CampaignDryRun, ops};
 
 use crate::limits;
 
-/// A part of a dry run.
+/// One page of a dry run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DryRunPage {
-    /// The path at which it was asked for.
+    /// The request path.
     pub path: String,
     pub part: CampaignDryRun,
 }
@@ -16,9 +16,9 @@ pub struct DryRunPage {
 #[derive(Clone, Debug, Default)]
 pub struct DryRunProgress {
     pub campaign: String,
-    /// All parts so far.
+    /// Totals of all pages so far.
     pub sum: CampaignDryRun,
-    /// The path of the next part; none if there is no further one.
+    /// The next page's path; `None` when complete.
     next: Option<String>,
 }
 
@@ -29,7 +29,7 @@ impl DryRunProgress {
         trial
     }
 
-    /// The path of the next part, until all customers were looked at.
+    /// The next page's path; `None` once all customers have been evaluated.
     pub fn next_path(&self) -> Option<&str> {
         self.next.as_deref()
     }
@@ -38,7 +38,7 @@ impl DryRunProgress {
         self.next = None;
     }
 
-    /// Adds a part. One of an earlier dry run is left out. True if anything has changed.
+    /// Accumulates a page, ignoring one from an earlier dry run. True if anything changed.
     pub fn add(&mut self, DryRunPage { path, part }: DryRunPage) -> bool {
         if self.next.as_deref() != Some(path.as_str()) {
             return false;

@@ -1,4 +1,4 @@
-//! The screens of the console, and the lists on them.
+//! The console's views and panes.
 
 use strowger_types::named_enum;
 
@@ -8,7 +8,7 @@ named_enum! {
     /// A screen of the console, with its English title. The first ten have number keys.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
     pub enum View {
-        /// The first screen: what needs somebody.
+        /// The start screen: everything that needs attention.
         Now = "Overview",
         Queues = "Queues",
         Agents = "Agents",
@@ -19,19 +19,19 @@ named_enum! {
         Nodes = "Nodes",
         Alarms = "Alarms",
         Trunks = "Trunks",
-        /// Callers who gave up and were not reached since.
+        /// Abandoned callers who have not been reached since.
         Unreached = "Abandoned",
         Mailboxes = "Voicemail",
-        /// Cases that are open.
+        /// Open cases.
         Cases = "Cases",
-        /// Cases by kind and product: what makes people call.
+        /// Case counts by kind and product.
         Causes = "Call reasons",
         Campaigns = "Campaigns",
-        /// Customers by the four steps, and by segment.
+        /// The sales funnel and customer segments.
         Steps = "Customers",
         Callbacks = "Callbacks",
         Hours = "Business hours",
-        /// Calls that are still to be written to a company's own system.
+        /// Calls awaiting write-back to the external CRM.
         Unwritten = "CRM write-backs",
         /// Targets and IVR canaries.
         Targets = "Targets",
@@ -53,22 +53,22 @@ named_enum! {
         AgentStatistics = "Agent statistics",
         /// A day's forecast against its shifts.
         Staffing = "Staffing",
-        /// The floor at a past instant.
+        /// Queue and agent states at a point in time.
         Replay = "Replay",
         /// Full-text search of the history.
         FullText = "Full-text search",
-        /// Everybody whose name or number contains what is typed.
+        /// Global search by name or number.
         Anyone = "Search",
     }
 }
 
 impl View {
-    /// Its name in English.
+    /// The English title.
     pub fn title(self) -> &'static str {
         self.as_str()
     }
 
-    /// Other words by which people look for it.
+    /// Search synonyms for the palette.
     pub fn aliases(self) -> &'static str {
         let synonyms = [
             (Self::Now, "dashboard"),
@@ -91,7 +91,7 @@ impl View {
         found.map_or("", |(_, words)| words)
     }
 
-    /// The view so many places further on; behind the last comes the first.
+    /// The view `step` positions ahead, wrapping around.
     pub fn cycle(self, step: usize) -> Self {
         let place = Self::ALL.iter().position(|view| *view == self).unwrap_or(0);
         Self::ALL[(place + step) % Self::ALL.len()]
@@ -132,21 +132,21 @@ impl View {
 /// A list on the screen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Pane {
-    /// First screen: problems.
+    /// Overview: alarms.
     Alarms,
-    /// First screen: queues.
+    /// Overview: queues.
     Queues,
-    /// First screen: the next callers of the selected queue.
+    /// Overview: the next callers in the selected queue.
     Callers,
-    /// First screen: agents who need a look.
+    /// Overview: agents who need attention.
     Agents,
-    /// First screen: calls that look stuck.
+    /// Overview: calls that appear stuck.
     Stuck,
     /// The only list of another view.
     List(View),
 }
 
 impl Pane {
-    /// The parts of the first screen, in the order in which they are drawn.
+    /// The overview's panes, in drawing order.
     pub const FIRST: [Self; 5] = [Self::Alarms, Self::Queues, Self::Callers, Self::Agents, Self::Stuck];
 }

@@ -1,4 +1,4 @@
-//! The data that the screen shows now, and the requests for it.
+//! The topics that the current screen subscribes to, and their request paths.
 
 use strowger_api::ops;
 
@@ -10,16 +10,16 @@ use super::view::{Pane, View};
 use super::{paths, views};
 use crate::limits;
 
-/// Digits of the shortest number that customers are looked for by.
+/// Minimum length for input to be searched as a phone number.
 const NUMBER_DIGITS: usize = 7;
 
-/// Data that is shown in a corner, or that questions need: they list agents and mailboxes.
+/// Topics needed by the status areas, or by prompts that list agents and mailboxes.
 const BESIDE: [Topic; 5] = [Topic::Nodes, Topic::Cluster, Topic::Trunks, Topic::Agents, Topic::Mailboxes];
 
 impl App {
-    /// The data that the screen shows. Of a topic that is wished for twice, the first wish counts.
+    /// The current screen's subscriptions. If a topic occurs twice, the first one wins.
     pub(super) fn subscriptions(&self) -> Vec<TopicSubscription> {
-        // Beside other lists the calls only give names to questions, and they are much to read.
+        // In other lists, calls only supply names for prompts, and they are expensive to fetch.
         let shows_calls = !self.opened.is_empty() || self.view == View::Anyone;
         let further = self.opened_topics().iter().map(|&topic| match topic {
             Topic::Calls if !shows_calls => (topic, Freshness::News),
@@ -41,7 +41,7 @@ impl App {
         wishes
     }
 
-    /// The topics that the thing that is open shows, or a list beside its own.
+    /// Additional topics needed by the open detail page or the current list.
     fn opened_topics(&self) -> &'static [Topic] {
         let open = self.opened.last().map(|page| page.target.kind);
         match (open, self.view) {
@@ -70,7 +70,7 @@ impl App {
             }
             (Some(_), _) => &[],
             (None, View::Agents | View::Adherence) => &[Topic::Agents, Topic::Calls],
-            // Questions about a customer name campaigns, and those about a case its steps as well.
+            // Customer prompts list campaigns; case prompts also list the case's steps.
             (None, View::Anyone) => &[Topic::Agents, Topic::Calls, Topic::Campaigns, Topic::History],
             (None, View::Cases) => &[Topic::CaseKinds, Topic::Campaigns],
             (None, View::Now | View::Alarms) if views::has_call_alarms(&self.model) => &[Topic::Calls],
@@ -78,7 +78,7 @@ impl App {
         }
     }
 
-    /// The path of a request; `None` if there is nothing to ask for now.
+    /// A topic's request path; `None` if there is currently nothing to fetch.
     fn path(&self, topic: Topic) -> Option<String> {
         let open = self.opened.last().map(|page| &page.target);
         let id = open.map_or("", |target| target.id.as_str());
@@ -107,7 +107,7 @@ impl App {
             Topic::Hours => ops::hours_list().to_string(),
             Topic::Customers => return self.customers_path(),
             Topic::Card => ops::customer_show(self.customer_open()?).param("limit", 50).to_string(),
-            // It takes a request per record kind, so the customer is the key.
+            // This needs one request per record kind, so the customer id serves as the key.
             Topic::Belongings => id.to_owned(),
             Topic::OwnCases => paths::customer_cases(id),
             Topic::Versions => paths::versions(open?),
@@ -140,7 +140,7 @@ impl App {
         })
     }
 
-    /// The customer who is open, or with whom the call is that is open.
+    /// The open customer, or the customer of the open call.
     fn customer_open(&self) -> Option<&str> {
         let open = &self.opened.last()?.target;
         match open.kind {
@@ -149,15 +149,14 @@ impl App {
         }
     }
 
-    /// The path of the open cases with the earliest dates: of more, if a filter looks among them.
+    /// The path for the open cases with the earliest deadlines. More are loaded while a filter is active.
     fn cases_path(&self) -> String {
         let is_filtered = self.view == View::Cases && !self.filter().trim().is_empty();
         let limit = if is_filtered { limits::CASES_FILTERED } else { limits::CASES_SHOWN };
         ops::case_list().param("limit", limit).to_string()
     }
 
-    /// The path of the customers with a name in which a word begins with what is typed, or with that number or id.
-    /// Without a word nobody is looked for.
+    /// The customer search path, by name prefix, number or id; `None` for an empty filter.
     fn customers_path(&self) -> Option<String> {
         let wanted = self.filter().trim();
         let is_number = wanted.starts_with(|first: char| first == '+' || first.is_ascii_digit());

@@ -1,5 +1,5 @@
-//! The language of the screen. The code says everything in English, and a file for each other language
-//! translates whole sentences. A third language is a file as well: `strowger console --language FILE`.
+//! Console localisation. Source strings are English, and one file per language translates whole sentences. Custom
+//! languages are loaded with `strowger console --language FILE`.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -8,16 +8,16 @@ use std::sync::LazyLock;
 
 use crate::error::Failure;
 
-/// The languages that come with the program: short name and translation.
+/// Built-in languages: code and translation file.
 const KNOWN: [(&str, &str); 1] = [(
     "zh",
     concat!(include_str!("words/zh.toml"), include_str!("words/zh-site.toml"), include_str!("words/zh-api.toml")),
 )];
 
-/// A translation with all texts.
+/// A complete translation file, printed as a template for other languages.
 pub const EXAMPLE: &str = KNOWN[0].1;
 
-/// The environment names the language in the first of these that is set.
+/// Locale environment variables, in order of precedence.
 const VARIABLES: [&str; 3] = ["LC_ALL", "LC_MESSAGES", "LANG"];
 
 /// Pairs of old and current keys, which keep existing translation files and `:` names working.
@@ -51,7 +51,7 @@ pub const fn english(text: &'static str) -> &'static str {
 
 #[derive(Clone, Debug, Default)]
 pub struct Translations {
-    /// Translations by the English text; empty for English itself.
+    /// Translations keyed by the English text; empty for English itself.
     texts: BTreeMap<String, String>,
 }
 
@@ -67,7 +67,7 @@ impl Translations {
         Ok(Self { texts })
     }
 
-    /// A text in this language; in English if it has no translation.
+    /// Translates a text, falling back to English.
     pub fn translate<'a>(&'a self, english: &'a str) -> &'a str {
         self.find(english).unwrap_or(english)
     }
@@ -76,7 +76,7 @@ impl Translations {
         self.texts.get(english).map(String::as_str)
     }
 
-    /// A text in this language, with values in the places of their names in braces.
+    /// Translates a text and substitutes its `{name}` placeholders.
     pub fn format(&self, english: &str, values: &[(&str, impl Display)]) -> String {
         let mut filled = String::new();
         let mut rest = self.translate(english);
@@ -94,7 +94,7 @@ impl Translations {
     }
 }
 
-/// The languages among which the user can change.
+/// The languages that the user can switch between.
 #[derive(Clone, Debug)]
 pub struct Languages {
     all: Vec<Translations>,
@@ -109,8 +109,8 @@ impl Default for Languages {
 }
 
 impl Languages {
-    /// Begins with the language that the user asks for: `en`, the short name of another one, or a file with
-    /// a translation. Without a wish, with that of the environment.
+    /// Starts in the requested language: `en`, a built-in language code, or a translation file. Defaults to the
+    /// environment's locale.
     pub fn load(wanted: Option<&str>) -> Result<Self, Failure> {
         let mut languages = Self::default();
         match wanted {
@@ -141,7 +141,7 @@ impl Languages {
     }
 }
 
-/// The place of a language that comes with the program. English has the first.
+/// The index of a built-in language; English is first.
 fn place_of(name: &str) -> Option<usize> {
     let place = KNOWN.iter().position(|(known, _)| *known == name);
     place.map(|place| place + 1)
@@ -163,7 +163,7 @@ mod tests {
 
     use super::*;
 
-    /// The texts with which a source calls a function.
+    /// The string literals that `source` passes as the first argument of `call`.
     fn texts_of(source: &str, call: &str) -> Vec<String> {
         let calls = source.match_indices(call).filter(|(at, _)| {
             let before = source[..*at].chars().next_back();
@@ -176,7 +176,7 @@ mod tests {
         texts.collect()
     }
 
-    /// The texts that the sources of the console say.
+    /// Collects the translatable strings in the console's sources.
     fn said(folder: &Path, found: &mut BTreeSet<String>) {
         for entry in std::fs::read_dir(folder).expect("a folder").flatten() {
             let path = entry.path();
@@ -217,7 +217,7 @@ mod tests {
             assert!(missing.is_empty(), "{name} lacks {missing:#?}");
             for (english, own) in &words.texts {
                 if english.starts_with("SW") {
-                    // Alarms have their codes as keys, and the same values for each.
+                    // Alarms are keyed by code and share one set of placeholders.
                     let known = BTreeSet::from(["about", "count", "waiting", "paused", "pauses"]);
                     assert!(places(own).is_subset(&known), "{name}: {own}");
                 } else {

@@ -1,8 +1,8 @@
-//! CSV (RFC 4180) with the field names of the interface as header.
+//! CSV (RFC 4180) with the API's field names as the header.
 //!
-//! A missing value is empty, lists of words are joined by blanks, and fields of an object are `name=value`. Of a
-//! list of objects, such as the legs of a call, there is only the number: JSON has all of it.
-//! Times and durations are not converted, so that a spreadsheet can compute with them. Formulas get an apostrophe.
+//! A missing value is empty, string lists are space-separated, and an object's fields are `name=value`. A list of
+//! objects, such as a call's legs, is reduced to its length; JSON has the full data. Times and durations are not
+//! formatted, so that a spreadsheet can compute with them. Formulas are escaped with an apostrophe.
 
 use serde_json::Value;
 use strowger_formats::table::cell::is_formula;

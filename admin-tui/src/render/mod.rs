@@ -1,7 +1,7 @@
-//! Formats answers for stdout: a table for people, JSON for programs, CSV for spreadsheets.
+//! Formats responses for stdout as a table, JSON or CSV.
 //!
-//! Answers are not filtered: fields that this version does not know remain in the JSON. Tables
-//! and CSV take their columns from a [`Shape`].
+//! Responses are not filtered: fields that this version does not know remain in the JSON. Tables and CSV take their
+//! columns from a [`Shape`].
 
 mod csv;
 mod result_set;
@@ -21,7 +21,7 @@ pub use terminal::width as terminal_width;
 use crate::error::{self, Failure};
 use crate::text;
 
-/// The form of an answer.
+/// The output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Output {
     /// Human-readable table.
@@ -71,7 +71,7 @@ pub fn failure(output: Output, failure: &Failure) -> String {
     }
 }
 
-/// Writes to stdout. It is no error if the reader has ended (`| head`).
+/// Writes to stdout, ignoring a broken pipe (`| head`).
 pub fn print(text: &str) -> io::Result<()> {
     match write_stdout(text) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
@@ -82,7 +82,7 @@ pub fn print(text: &str) -> io::Result<()> {
 /// Writes to stdout.
 ///
 /// # Errors
-/// Also when the reader has ended.
+/// Any write error, including a broken pipe.
 pub fn write_stdout(text: &str) -> io::Result<()> {
     let mut out = io::stdout().lock();
     out.write_all(text.as_bytes()).and_then(|()| out.flush())

@@ -4,7 +4,7 @@
 pub struct Shape {
     /// Heading and field of each table column.
     pub table: &'static [(&'static str, &'static str)],
-    /// Fields of the CSV, in the order of the interface.
+    /// CSV fields, in API order.
     pub csv: &'static [&'static str],
     /// Other headings that `--sort` accepts for compatibility, each with its field.
     pub sort_aliases: &'static [(&'static str, &'static str)],
@@ -60,7 +60,7 @@ shapes! {
     /// An actor.
     ACTOR: ["KIND" "kind", "ID" "id", "NODE" "node", "STATE" "state", "RESTARTS" "restarts"],
         csv ["kind" "id" "node" "state" "restarts"];
-    /// A copy of the reporting database.
+    /// A replica of the reporting database.
     REPORTING_COPY: ["NODE" "node", "DATABASE" "database", "STATE" "state", "LAG" "lag_ms",
         "BACKFILL %" "backfill_percent", "BYTES" "bytes", "DETAIL" "detail"],
         csv ["node" "database" "state" "lag_ms" "backfill_percent" "bytes" "detail"];
@@ -72,13 +72,13 @@ shapes! {
     /// An Erlang C or A result.
     STAFFING: [], csv ["model" "erlangs" "agents" "shrinkage" "available_agents" "service_level" "wait_probability"
         "mean_wait_ms" "abandoned" "occupancy" "overloaded"];
-    /// The same for a forecast interval.
+    /// An Erlang C or A result for a forecast interval.
     STAFFING_INTERVAL: ["START" "start", "CALLS" "calls", "AGENTS" "agents", "AVAILABLE" "available_agents",
         "SL" "service_level", "MEAN WAIT" "mean_wait_ms", "ABANDONED" "abandoned", "OCCUPANCY" "occupancy"],
         csv ["start" "calls" "agents" "available_agents" "service_level" "mean_wait_ms" "abandoned" "occupancy"];
     /// An Erlang B result.
     TRUNK_SIZE: [], csv ["model" "erlangs" "channels" "blocking"];
-    /// The same for a forecast interval.
+    /// An Erlang B result for a forecast interval.
     TRUNK_INTERVAL: ["START" "start", "CALLS" "calls", "CHANNELS" "channels", "BLOCKING" "blocking"],
         csv ["start" "calls" "channels" "blocking"];
     /// A part of a shift.
@@ -193,7 +193,7 @@ shapes! {
         "CREATED" "created", "UPDATED" "updated", "DNC" "dnc_added", "SPARED" "spared"],
         csv ["id" "import" "by" "state" "began_at" "expires_at" "created" "updated" "dnc_added"
             "removed" "restored" "dnc_removed" "spared" "remaining"];
-    /// A row that an undo has spared.
+    /// A row that undoing an import left unchanged.
     SPARED_ROW: ["TYPE" "kind", "ID" "id", "CUSTOMER" "customer", "NUMBER" "number",
         "REASON" "reason"],
         csv ["kind" "id" "customer" "number" "reason"];
@@ -220,12 +220,12 @@ shapes! {
     QUEUE: ["QUEUE" "name", "STRATEGY" "strategy", "WAITING" "waiting",
         "LONGEST" "longest_wait_ms", "READY" "agents_ready", "SIGNED IN" "agents_signed_in"],
         csv ["name" "strategy" "waiting" "longest_wait_ms" "agents_ready" "agents_signed_in"];
-    /// Opening hours.
+    /// Business hours.
     HOURS: ["HOURS" "name", "STATE" "state", "NEXT CHANGE" "next_change_at",
         "OVERRIDE UNTIL" "overridden_until_at", "TIME ZONE" "timezone", "NUMBERS" "numbers"],
         csv ["name" "state" "next_change_at" "overridden_until_at" "timezone" "numbers"],
         sort_aliases ["BY HAND UNTIL" "overridden_until_at"];
-    /// Opening hours on a day.
+    /// Business hours on one day.
     HOURS_DAY: ["HOURS" "name", "DATE" "date", "HOLIDAY" "holiday", "TIME ZONE" "timezone",
         "OPEN" "spans"],
         csv ["name" "date" "holiday" "timezone" "spans"];
@@ -237,16 +237,16 @@ shapes! {
         csv ["id" "state" "from" "to" "started_at" "queue" "agent" "position" "wait_ms" "node"
             "address" "epoch" "customer" "legs" "mos" "no_sound_from" "no_sound_to"],
         sort_aliases ["PLACE" "position", "NO SOUND FROM" "no_sound_from"];
-    /// A leg, part of a call or record.
+    /// A leg, part of a call or CDR.
     LEG: ["LEG" "id", "DIRECTION" "direction", "PARTY" "party", "STATE" "state",
         "CODEC" "codec", "MEDIA" "media", "REMOTE" "remote", "ANSWERED" "answered_at",
         "SIP CALL-ID" "sip_call_id"],
         csv ["id" "sip_call_id" "direction" "party" "remote" "codec" "media" "state" "started_at"
             "answered_at" "ended_at"];
-    /// A message or decision of a call.
+    /// A SIP message or routing decision of a call.
     LADDER: ["TIME" "time", "PEER" "peer", "" "way", "NODE" "node", "MESSAGE" "what"],
         csv ["at" "kind" "what" "node" "transport" "from" "to" "is_sent" "fields"];
-    /// The sound of a leg in one direction, part of a call or record.
+    /// Audio quality of a leg in one direction, part of a call or CDR.
     QUALITY: ["AUDIO" "way", "PARTY" "party", "MOS" "mos", "WORST" "mos_worst",
         "LOSS" "loss_permille", "WORST" "loss_worst_permille", "JITTER" "jitter_ms",
         "WORST" "jitter_worst_ms", "RTT" "round_trip_ms",
@@ -257,27 +257,27 @@ shapes! {
     PARTY: ["LEG" "leg", "ROLE" "role", "STATE" "state", "HEARS" "hears",
         "TRANSCODED" "transcoded"],
         csv ["leg" "role" "state" "hears" "transcoded"];
-    /// The reasons why a call was offered to an agent.
+    /// The routing decision that offered a call to an agent.
     EXPLANATION: ["AT" "at", "OFFERED TO" "winners", "MISSED" "missed", "QUEUE" "queue",
         "STRATEGY" "strategy", "WAITED" "waited_ms", "SCORE/1000" "score_milli", "INDEX" "index"],
         csv ["call" "index" "at" "queue" "strategy" "relax_step" "winners" "waited_ms"
             "score_milli" "weight" "priority" "aged" "meant" "candidates_in_all" "members"
             "working" "unfit"];
-    /// An agent who could have taken a call, part of an explanation.
+    /// An eligible agent in a routing decision.
     CONSIDERED: ["AGENT" "agent", "IDLE" "idle_ms", "CALLS" "calls", "TALK" "talk_ms",
         "ORDER (LOWEST FIRST)" "last_offer"],
         csv ["agent" "idle_ms" "calls" "talk_ms" "last_offer"];
-    /// An agent who could not take a call, part of an explanation.
+    /// An ineligible agent in a routing decision.
     EXCLUDED: ["AGENT" "agent", "REASON" "reason"],
         csv ["agent" "reason"];
-    /// A customer to be called back.
+    /// A callback request.
     CALLBACK: ["CALLBACK" "id", "NUMBER" "number", "NAME" "name", "QUEUE" "queue", "STATE" "state",
         "REQUESTED" "taken_at", "ATTEMPTS" "attempts", "NEXT" "next_at", "CALL" "call",
         "AGENT" "agent"],
         csv ["id" "queue" "number" "to" "state" "taken_at" "since" "attempts" "next_at" "call"
             "agent" "customer"],
         sort_aliases ["TAKEN" "taken_at"];
-    /// A caller who gave up and was not reached since.
+    /// An abandoned caller who has not been reached since.
     UNREACHED: ["CALLER" "id", "NUMBER" "from", "NAME" "name", "QUEUE" "queue", "CALLS" "times",
         "WAITED" "waited_ms", "LAST" "last_at", "DIAL" "dial", "CALLBACK" "callback"],
         csv ["id" "from" "name" "customer" "queue" "times" "waited_ms" "since_at" "last_at" "dial"
@@ -290,40 +290,40 @@ shapes! {
         csv ["name" "channels" "in_use" "peak" "state" "peak_at" "releasing" "cps" "seized"
             "refused" "doubtful" "answer" "registered" "off"],
         sort_aliases ["OFF" "off", "REFUSED" "refused"];
-    /// The way that a call would take.
+    /// The result of a route test.
     ROUTE_TEST: ["FROM" "from", "TO" "to", "DESTINATION" "leads_to", "RULE" "rule",
         "REJECTED" "refused", "RESULT" "happens"],
         csv ["from" "to" "at" "leads_to" "rule" "hours" "refused" "happens" "trunks"];
-    /// How far a limit of calls outside is used.
+    /// Usage of an outbound call limit.
     LIMIT: ["SCOPE" "of", "LIMIT" "limit", "USED" "used", "MAX" "most", "REACHED" "reached_at"],
         csv ["of" "limit" "used" "most" "reached_at"],
         sort_aliases ["OF" "of", "MOST" "most"];
     /// The limits of an extension, client company or trunk.
     LIMIT_REPORT: ["SCOPE" "of", "CURRENCY" "currency"],
         csv ["of" "currency" "limits" "calls"];
-    /// A call that a limit has refused or ended.
+    /// A call rejected or terminated by a limit.
     LIMITED_CALL: ["AT" "at", "TO" "to", "LIMIT" "limit", "OUTCOME" "outcome", "CALL" "call"],
         csv ["at" "call" "to" "limit" "outcome"];
     /// Cluster time.
     CLOCK: ["CLUSTER TIME" "now_at", "RETENTION TIME" "retention_at", "UNCONFIRMED" "unconfirmed_ms"],
         csv ["now_at" "retention_at" "unconfirmed_ms"];
-    /// A source that is held back.
+    /// A banned or throttled source.
     BAN: ["SOURCE" "source", "ACCOUNT" "account", "TYPE" "hold", "CAUSE" "why", "COUNT" "count",
         "SINCE" "since_at", "UNTIL" "until_at", "NODE" "node", "REASON" "reason"],
         csv ["source" "account" "hold" "why" "count" "node" "since_at" "until_at" "reason"],
         sort_aliases ["HOLD" "hold", "WHY" "why"];
-    /// A trunk on the way of a call.
+    /// A trunk on a call's route.
     ROUTE_TRUNK: ["TRUNK" "name", "STATE" "state", "FREE" "free", "WEIGHT" "weight",
         "NUMBER SENT" "number", "CALLER ID" "caller", "ADDRESSES" "addresses"],
         csv ["name" "state" "free" "weight" "number" "caller" "addresses"];
-    /// The way of a caller through a menu or flow.
+    /// A caller's path through an IVR menu or flow.
     FLOW_TEST: ["BEGINS" "begins", "ENDS" "ends"],
         csv ["begins" "ends" "steps"];
     /// A prompt of a menu or flow.
     FLOW_TEST_STEP: ["STEP" "place", "PROMPT" "hears", "DTMF" "presses", "INVALID" "wrong",
         "LOOKUP" "looked_up"],
         csv ["place" "hears" "presses" "wrong" "looked_up"];
-    /// The answer about a key, from a place where flows look something up.
+    /// The result of a test lookup in a flow's data source.
     LOOK_UP_TEST: ["NAME" "name", "KEY" "key", "OUTCOME" "outcome", "LATENCY" "took_ms",
         "WHY" "why", "FIELDS" "fields"],
         csv ["name" "key" "outcome" "why" "took_ms" "fields"];
@@ -343,21 +343,21 @@ shapes! {
             "no_sound_to" "survey" "outcome" "note" "client" "counted" "wrap_ms" "offer" "script"
             "direction" "answered_by" "call_data"],
         sort_aliases ["NO SOUND FROM" "no_sound_from"];
-    /// A part of a call, part of a record.
+    /// A call segment, part of a CDR.
     SEGMENT: ["SEGMENT" "kind", "PARTY" "party", "WITH" "with", "STARTED" "from", "ENDED" "to",
         "ENDED BY" "ended_by", "FORWARDED BY" "forwarded_by", "DTMF" "keys"],
         csv ["kind" "party" "with" "from" "to" "ended_by" "forwarded_by" "keys"];
-    /// A transfer, part of a record.
+    /// A transfer, part of a CDR.
     TRANSFER: ["AT" "at", "BY" "by", "TO" "to", "OUTCOME" "status", "TALK" "talk_ms",
         "QUEUE" "queue", "AGENT" "agent", "CONSULT CALL" "consult"],
         csv ["by" "to" "at" "status" "talk_ms" "queue" "agent" "consult"];
-    /// A forward that a call could not follow, part of a record.
+    /// A failed forward, part of a CDR.
     NOT_FORWARDED: ["BY" "by", "TO" "to", "REASON" "why"],
         csv ["by" "to" "why"];
-    /// A queue left by rule, part of a record.
+    /// A queue exit triggered by a rule, part of a CDR.
     EXIT: ["AT" "at", "QUEUE" "queue", "CAUSE" "cause", "WAITED" "waited_ms"],
         csv ["queue" "cause" "at" "waited_ms"];
-    /// A leg of a call that has ended, part of a record.
+    /// A leg of a completed call, part of a CDR.
     RECORD_LEG: ["LEG" "id", "DIRECTION" "direction", "PARTY" "party", "STARTED" "started_at",
         "ANSWERED" "answered_at", "ENDED" "ended_at", "STATE" "state", "CODEC" "codec",
         "MEDIA" "media", "REMOTE" "remote", "SIP CALL-ID" "sip_call_id"],
@@ -371,7 +371,7 @@ shapes! {
         csv ["id" "cursor" "call" "from" "to" "queue" "agents" "began_at" "ended_at" "held"
             "copies" "length_ms" "review" "gaps" "answers" "lost" "archived_as" "customer" "name" "outcome"],
         sort_aliases ["BEGAN" "began_at", "KEPT" "held", "NO SOUND" "lost", "MARK" "review"];
-    /// A place of a recording where sound is missing.
+    /// A gap in a recording's audio.
     GAP: ["AT" "at_ms", "MISSING" "missing_ms", "CAUSE" "cause"],
         csv ["at_ms" "missing_ms" "cause"];
     /// A link to a recording.
@@ -386,7 +386,7 @@ shapes! {
     MESSAGE: ["RECEIVED" "left_at", "FROM" "from", "LENGTH" "length_ms", "PLAYED" "heard_at",
         "KEPT" "kept", "NO AUDIO" "lost", "MESSAGE" "id"],
         csv ["id" "mailbox" "from" "to" "customer" "call" "left_at" "length_ms" "heard_at" "lost" "kept"];
-    /// An export of records.
+    /// A CDR export.
     EXPORTED: ["FILE" "file", "RECORDS" "records", "TIME ZONE" "timezone"],
         csv ["file" "records" "timezone"];
     /// A customer.
@@ -395,7 +395,7 @@ shapes! {
         "LAST AGENT" "last_agent", "VERSION" "version"],
         csv ["id" "name" "tier" "tags" "numbers" "owner" "client" "fields" "version" "created_at"
             "updated_at" "last_contact_at" "last_agent" "fetched_from" "fetched_at" "by" "tier_by_rule"];
-    /// The standing of a customer, in words.
+    /// A customer's computed profile, as text.
     STANDING: ["MISSING" "missing", "TO CONFIRM" "unconfirmed", "SERVED AS" "served_as", "SEGMENTS" "segments",
         "VALUES" "values", "OFFER" "offer", "LAST ANSWER" "last_answer"],
         csv ["missing" "served_as" "segments" "values" "offer" "last_answer" "unconfirmed"];
@@ -404,32 +404,32 @@ shapes! {
         "ACCEPTED" "taken", "DECLINED" "declined", "OFFER" "offer", "RULE" "when"],
         csv ["name" "title" "when" "top_percent" "by" "least" "tier" "offer" "script" "customers"
             "taken" "declined"];
-    /// A value that is worked out for each customer.
+    /// A value computed for each customer.
     CUSTOMER_VALUE: ["VALUE" "name", "TITLE" "title", "FORMULA" "formula", "EXAMPLE" "example"],
         csv ["name" "title" "formula" "example"];
-    /// The customers whom a formula picks.
+    /// The customers matched by a formula.
     SEGMENT_TRY: ["CHECKED" "looked", "FOUND" "found", "CUSTOMERS" "customers"],
         csv ["looked" "found" "customers"];
-    /// A step from a name to a sale.
+    /// A sales funnel stage.
     CUSTOMER_STEP: ["STEP" "step", "CUSTOMERS" "customers", "SHARE" "share_permille",
         "REMARK" "remark"],
         csv ["step" "customers" "share_permille" "remark"];
-    /// All of these steps.
+    /// The whole sales funnel.
     CUSTOMER_STEPS: ["CUSTOMERS" "customers", "EFFECTIVE" "effective", "IN SEGMENTS" "in_segments",
         "VALUED" "valued", "WITH OFFER" "with_offer", "ACCEPTED" "taken", "DECLINED" "declined"],
         csv ["client" "customers" "effective" "missing" "in_segments" "valued" "with_offer" "taken"
             "declined" "unconfirmed"];
-    /// The customer that a company's own system has by a number.
+    /// The result of an external CRM lookup by number.
     CARD_TEST: ["CRM" "crm", "NUMBER" "number", "OUTCOME" "outcome", "LATENCY" "took_ms", "WHY" "why",
         "ANSWER" "answer", "CUSTOMER" "id", "NAME" "name", "TIER" "tier", "TAGS" "tags",
         "OWNER" "owner", "CLIENT" "client", "NUMBERS" "numbers", "FIELDS" "fields",
         "WARNINGS" "doubts"],
         csv ["crm" "number" "outcome" "why" "took_ms" "answer" "id" "name" "tier" "tags"
             "owner" "client" "numbers" "fields" "doubts"];
-    /// A kind of record.
+    /// A custom record kind.
     KIND: ["TYPE" "name", "TITLE" "title", "FIELDS" "fields"],
         csv ["name" "title" "fields"];
-    /// A record of a kind.
+    /// A custom record.
     RECORD: ["RECORD" "id", "CUSTOMER" "customer", "CLIENT" "client", "FIELDS" "fields",
         "VERSION" "version", "CHANGED" "updated_at", "BY" "by"],
         csv ["kind" "id" "customer" "client" "fields" "version" "created_at" "updated_at" "by"];
@@ -446,7 +446,7 @@ shapes! {
     /// A run of a case action.
     CASE_ACTION: ["AT" "at", "ACTION" "action", "STATE" "state", "DETAIL" "detail", "JOB" "job"],
         csv ["at" "action" "state" "detail" "job"];
-    /// A station that takes appointments.
+    /// A service station that takes appointments.
     STATION: ["STATION" "name", "TITLE" "title", "TIME ZONE" "timezone", "MINUTES" "slot_minutes",
         "CAPACITY" "capacity", "CLIENT" "client"],
         csv ["name" "title" "timezone" "slot_minutes" "capacity" "client"];
@@ -461,24 +461,24 @@ shapes! {
     CASE_KIND: ["TYPE" "name", "TITLE" "title", "DUE" "due", "OWNER" "owner", "STEPS" "steps",
         "FIELDS" "fields"],
         csv ["name" "title" "due" "owner" "steps" "fields"];
-    /// The number of cases with one name.
+    /// Case counts for one kind or product.
     CASE_COUNT: ["NAME" "title", "OPEN" "open", "OVERDUE" "overdue", "OPENED" "opened",
         "CLOSED" "closed"],
         csv ["name" "title" "open" "overdue" "opened" "closed"];
-    /// The same of one day.
+    /// Case counts for one day.
     CASE_DAY: ["DAY" "day", "NAME" "title", "OPENED" "opened", "CLOSED" "closed"],
         csv ["day" "name" "title" "opened" "closed"];
     /// A version of a customer, record or case.
     VERSION: ["VERSION" "version", "SINCE" "from_at", "BY" "by", "CHANGES" "changes"],
         csv ["version" "from_at" "until_at" "by" "changes" "texts"];
-    /// A contact of a customer.
+    /// A customer interaction.
     INTERACTION: ["AT" "at", "CHANNEL" "channel", "DIRECTION" "direction", "QUEUE" "queue",
         "AGENT" "agent", "DISPOSITION" "disposition", "WAIT" "wait_ms", "TALK" "talk_ms",
         "CALL" "call", "CAMPAIGN" "campaign", "OUTCOME" "outcome", "OFFER" "offer",
         "SCRIPT" "script", "NOTE" "note", "MESSAGE" "message"],
         csv ["id" "cursor" "at" "channel" "direction" "call" "queue" "agent" "disposition"
             "wait_ms" "talk_ms" "survey" "outcome" "note" "offer" "script" "message" "campaign"];
-    /// An erasure of a person.
+    /// A GDPR erasure.
     ERASURE: ["ERASURE" "id", "REQUESTED" "asked_at", "BY" "by", "STATE" "state", "ERASED" "gone_at",
         "CONFIRMED" "confirmed_at"],
         csv ["id" "asked_at" "by" "state" "gone_at" "confirmed_at" "calls" "recordings" "messages"
@@ -492,13 +492,13 @@ shapes! {
         "STARTED" "began_at", "ENDED" "ended_at"],
         csv ["id" "state" "rows" "created" "updated" "unchanged" "rejected" "began_at"
             "updated_at" "ended_at"];
-    /// A table of customers that the exchange copies by itself.
+    /// A scheduled CRM sync.
     COPY: ["NAME" "name", "STATE" "state", "ROWS" "rows", "CREATED" "created",
         "UPDATED" "updated", "REJECTED" "rejected", "ENDED" "ended_at", "NEXT" "next_at",
         "ERROR" "why"],
         csv ["name" "state" "rows" "created" "updated" "rejected" "began_at" "ended_at"
             "next_at" "failures" "why"];
-    /// A list of calls that agents make.
+    /// An outbound campaign.
     CAMPAIGN: ["CAMPAIGN" "name", "TITLE" "title", "STATE" "state", "DUE" "due",
         "SCHEDULED" "later", "DIALLING" "dialling", "RETRY" "again", "DONE" "done", "DNC" "never", "TOTAL" "all",
         "REACHED" "reached", "TODAY" "calls_today", "BLOCKED BY" "blocked_by"],
@@ -514,7 +514,7 @@ shapes! {
     CAMPAIGN_ANSWER: ["QUESTION" "question", "ANSWER" "answer", "COUNT" "count", "PERCENT" "percent",
         "QUOTA" "quota"],
         csv ["question" "answer" "count" "percent" "quota"];
-    /// A trial of the rule of a campaign.
+    /// A dry run of a campaign's rule.
     CAMPAIGN_TRIAL: ["CUSTOMERS" "customers", "FOUND" "found", "CALLABLE" "callable"],
         csv ["customers" "found" "callable" "people"];
     /// A period or day of a compliance report.
@@ -523,20 +523,20 @@ shapes! {
         "MESSAGES" "messages", "INTERRUPTED" "interrupted", "MACHINES" "machines"],
         csv ["first_day" "last_day" "dialled" "answered" "abandoned" "abandon_percent" "abandon_max_percent"
             "within_limit" "messages" "interrupted" "machines"];
-    /// A customer about whom such a rule is.
+    /// A customer matched by a campaign's rule.
     CAMPAIGN_PERSON: ["CUSTOMER" "customer", "NAME" "name", "NUMBER" "number",
         "EXCLUDED" "hindrance", "REASON" "why"],
         csv ["customer" "name" "number" "hindrance" "why"];
-    /// A call that agents have to make.
+    /// A call-list task.
     TASK: ["TASK" "id", "STATE" "state", "NUMBER" "number", "CUSTOMER" "customer", "DUE" "due_at",
         "AGENT" "agent", "CALLS" "calls", "REASON" "why", "NOTE" "note"],
         csv ["id" "campaign" "state" "customer" "number" "due_at" "agent" "case" "why" "note"
             "consent" "made_at" "made_by" "changed_at" "reached" "attempts"];
-    /// A call that was made for it.
+    /// A call attempt for a task.
     TASK_ATTEMPT: ["AT" "at", "NUMBER" "number", "AGENT" "agent", "RESULT" "result",
         "OUTCOME" "outcome", "CALL" "call", "RECORDING" "recording"],
         csv ["at" "number" "agent" "disposition" "outcome" "call" "recording" "result"];
-    /// Rows of a file of people to be called.
+    /// The result of a lead import.
     TASKS_TAKEN: ["NEW" "made", "KNOWN" "known", "REJECTED" "rejects", "REACHED" "reached"],
         csv ["made" "known" "rejects" "reached" "finished" "dnc" "updated"];
     /// A lead list.
@@ -550,28 +550,28 @@ shapes! {
     /// The result of a DNC import.
     DNC_IMPORTED: ["NUMBERS" "numbers", "ROWS" "rows", "REJECTED" "rejected"],
         csv ["numbers" "rows" "rejected" "dry_run"];
-    /// Cases that were opened from a table, and the file with the rows that were not taken.
+    /// The result of a case import, with its reject file.
     CASES_TAKEN: ["OPENED" "opened", "REJECTED" "refused", "FILE" "file"],
         csv ["opened" "refused" "file"];
     /// The result of undoing a case import.
     CASES_UNDONE: ["DELETED" "deleted", "KEPT" "kept", "DRY RUN" "dry_run"],
         csv ["deleted" "kept" "dry_run"];
-    /// A number that nobody may dial for campaigns.
+    /// A do-not-call entry.
     OPT_OUT: ["NUMBER" "number", "SINCE" "at", "BY" "by", "REASON" "why", "CALL" "call"],
         csv ["number" "at" "by" "why" "call"];
-    /// A usual question with its answer.
+    /// An FAQ entry.
     FAQ: ["VIEWS" "opened", "QUESTION" "question", "ANSWER" "answer", "KEYWORDS" "keywords", "CLIENT" "client"],
         csv ["question" "answer" "keywords" "opened"];
-    /// Two customers who become one.
+    /// A customer merge.
     MERGE: ["CUSTOMER" "customer", "INTO" "into", "DONE" "done", "NUMBERS" "numbers",
         "CONTACTS" "contacts", "RECORDS" "records", "CASES" "cases", "TASKS" "tasks",
         "DNC" "opted_out", "DROPPED" "left_out"],
         csv ["customer" "into" "done" "numbers" "contacts" "records" "cases" "tasks" "opted_out"
             "left_out"];
-    /// A refused row of a table.
+    /// A rejected import row.
     REFUSED: ["ROW" "line", "REASON" "reason"],
         csv ["line" "reason"];
-    /// Live figures of a queue or tenant.
+    /// Live statistics of a queue or tenant.
     FIGURES: ["TENANT" "tenant", "NAME" "name", "OFFERED" "offered", "ANSWERED" "answered",
         "ABANDONED" "abandoned", "OVERFLOWED" "overflowed", "CALLBACK" "callback_taken",
         "NODE LOST" "node_lost", "WAITING" "waiting",
@@ -587,7 +587,7 @@ shapes! {
             "occupancy_permille" "surveys" "satisfied_permille" "called_again"
             "resolved_permille" "outbound" "outbound_connected" "outbound_talk_ms" "outbound_wrap_ms"
             "ivr_calls" "self_service" "containment_permille"];
-    /// Figures of a queue or tenant in an interval.
+    /// Interval statistics of a queue or tenant.
     FIGURES_INTERVAL: ["FROM" "from_at", "TO" "to_at", "NAME" "name", "OFFERED" "offered", "ANSWERED" "answered",
         "ABANDONED" "abandoned", "OVERFLOWED" "overflowed", "CALLBACK" "callback_taken",
         "NODE LOST" "node_lost", "FORMULA" "sl_formula", "SL" "sl_permille",
@@ -630,30 +630,30 @@ shapes! {
     /// Pause time for one reason.
     PAUSES: ["FROM" "from_at", "TO" "to_at", "NAME" "name", "REASON" "reason", "TIME" "paused_ms"],
         csv ["tenant" "of" "name" "from_at" "to_at" "reason" "paused_ms"];
-    /// Live figures of an agent or team.
+    /// Live statistics of an agent or team.
     WORK: ["TENANT" "tenant", "NAME" "name", "OFFERS" "offers", "ANSWERED" "answered",
         "MISSED" "missed", "TRANSFERS" "transfers", "AHT" "aht_ms", "TALK" "talk_ms",
         "HOLD" "hold_ms", "WRAP-UP" "wrap_ms", "SIGNED IN" "staffed_ms",
         "NOT READY" "paused_ms", "OCCUPANCY" "occupancy_permille", "OUTBOUND" "outbound",
         "OUT TALK" "outbound_talk_ms"],
         csv as FIGURES;
-    /// Figures of an agent or team in an interval.
+    /// Interval statistics of an agent or team.
     WORK_INTERVAL: ["FROM" "from_at", "TO" "to_at", "NAME" "name", "OFFERS" "offers", "ANSWERED" "answered",
         "MISSED" "missed", "TRANSFERS" "transfers", "AHT" "aht_ms", "TALK" "talk_ms",
         "HOLD" "hold_ms", "WRAP-UP" "wrap_ms", "SIGNED IN" "staffed_ms",
         "NOT READY" "paused_ms", "OCCUPANCY" "occupancy_permille", "OUTBOUND" "outbound",
         "OUT TALK" "outbound_talk_ms"],
         csv as FIGURES;
-    /// A figure of one queue, agent, team, client or tenant, and how it is counted.
+    /// One statistic of a queue, agent, team, client or tenant, with its definition.
     FIGURE: ["STATISTIC" "figure", "VALUE" "value", "DEFINITION" "words"],
         csv ["figure" "value" "words"];
     /// The calls with one outcome in an interval.
     OUTCOME_CALLS: ["FROM" "from_at", "TO" "to_at", "NAME" "name", "OUTCOME" "outcome", "CALLS" "calls"],
         csv ["tenant" "of" "name" "from_at" "to_at" "outcome" "calls"];
-    /// A fact that figures count, part of a record.
+    /// An event counted in the statistics, part of a CDR.
     COUNTED: ["AT" "at", "QUEUE" "queue", "AGENT" "agent", "STATISTICS" "figures"],
         csv ["at" "queue" "agent" "figures"];
-    /// A report that the exchange writes by itself.
+    /// A scheduled report.
     REPORT: ["REPORT" "name", "SCOPE" "of", "INTERVAL" "by", "EVERY" "every", "CLIENT" "client",
         "DIRECTORY" "folder", "E-MAIL" "email", "GENERATED UNTIL" "written_until_at", "NODE" "node"],
         csv ["name" "of" "by" "every" "format" "client" "folder" "email" "written_until_at"
@@ -664,16 +664,16 @@ shapes! {
         csv ["name" "title" "chart" "client" "description"];
     /// A table of the reporting database.
     SQL_TABLE: ["TABLE" "name", "DESCRIPTION" "description"], csv ["name" "description"];
-    /// One of its columns.
+    /// A column of a reporting table.
     SQL_COLUMN: ["COLUMN" "name", "TYPE" "type", "DESCRIPTION" "description"], csv ["name" "type" "description"];
-    /// A figure of a monthly statement. As CSV also the money.
+    /// A statistic in a monthly statement. The CSV also has the amounts.
     STATEMENT: ["SECTION" "part", "STATISTIC" "title", "VALUE" "told", "DEFINITION" "words",
         "CALLS" "calls"],
         csv ["part" "name" "title" "value" "unit" "price" "sum"];
-    /// Some units at one price, part of a monthly statement.
+    /// A line item in a monthly statement.
     STATEMENT_CHARGE: ["UNIT" "title", "QUANTITY" "units", "PRICE" "price", "AMOUNT" "sum"],
         csv ["per" "outcome" "title" "units" "price" "sum"];
-    /// A number that differs from the monthly statement that was sent.
+    /// A value that has changed since the monthly statement was sent.
     STATEMENT_CHANGE: ["STATISTIC" "title", "SENT" "sent", "NOW" "now"],
         csv ["title" "sent" "now"];
     /// An event.
@@ -683,7 +683,7 @@ shapes! {
     SITE_VERSION: ["VERSION" "version", "APPLIED" "applied_at", "CURRENT" "current",
         "HASH" "hash", "AUTHOR" "author"],
         csv ["version" "applied_at" "hash" "current" "author" "operation"];
-    /// The same on a terminal.
+    /// A site version with its change summary, for terminals.
     SITE_VERSION_CHANGE: ["VERSION" "version", "APPLIED" "applied_at", "CURRENT" "current",
         "AUTHOR" "author", "CHANGE" "change"],
         csv ["version" "applied_at" "hash" "current" "author" "operation"];
@@ -694,14 +694,14 @@ shapes! {
     SITE_KEY: ["KEY" "key", "SECTION" "section", "DEFAULT" "default", "RANGE" "range",
         "DESCRIPTION" "meaning"],
         csv ["key" "section" "meaning" "range" "default" "example" "value"];
-    /// A password made for an extension.
+    /// A generated extension password.
     SECRET: ["EXTENSION" "extension", "PASSWORD" "password"],
         csv ["extension" "password"];
     /// The result of an import of extensions.
     EXTENSIONS_IMPORTED: ["VERSION" "version", "ADDED" "added", "UPDATED" "updated",
         "UNCHANGED" "unchanged", "REMOVED" "removed"],
         csv ["version" "added" "updated" "unchanged" "removed"];
-    /// A phone that sets itself up.
+    /// An auto-provisioned phone.
     PHONE: ["PHONE" "mac", "EXTENSIONS" "extensions", "MODEL" "model", "LABEL" "label",
         "PASSWORD" "password", "FETCHED" "fetched_at", "BY" "fetched_from", "URL" "url"],
         csv ["mac" "extensions" "model" "label" "lamps" "auto_answer" "password" "fetched_at"

@@ -9,13 +9,11 @@ use crate::text;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Align {
-    /// Words.
     Left,
-    /// Numbers.
     Right,
 }
 
-/// Gives the times in an answer the clock of a time zone.
+/// Converts a response's timestamps to a time zone.
 pub fn localise(answer: &mut Value, zone: &TimeZone) {
     match answer {
         Value::Array(items) => items.iter_mut().for_each(|item| localise(item, zone)),
@@ -40,7 +38,7 @@ pub fn list(shape: &Shape, items: &[Value]) -> String {
     if items.is_empty() {
         return "none\n".to_owned();
     }
-    // A site that uses no encryption or teams is not told so in each line.
+    // Omit the encryption and team columns if the site does not use them.
     let is_needless =
         |field: &str| matches!(field, "encrypted" | "team") && items.iter().all(|item| item[field].is_null());
     let columns = shape.table.iter().filter(|(_, field)| !is_needless(field));
@@ -65,7 +63,7 @@ pub fn list(shape: &Shape, items: &[Value]) -> String {
     }
 }
 
-/// A field of an item in a list. For a live call, people read the parties that are in it now.
+/// A field of a list item. A live call shows its current parties rather than the original ones.
 fn present<'a>(item: &'a Value, field: &str) -> &'a Value {
     let now = match field {
         "from" => item["now_from"].get("number"),
@@ -124,8 +122,7 @@ fn parts_shape(field: &str) -> Option<&'static Shape> {
     }
 }
 
-/// A field's name as people read it, without its unit: durations are shown as a clock, and shares
-/// in per cent.
+/// A field's label, without its unit: durations are shown in clock format, and permille as a percentage.
 fn label(field: &str) -> String {
     let field = match field {
         "no_sound_from" => "no audio from",
@@ -151,7 +148,7 @@ fn label(field: &str) -> String {
     bare.unwrap_or(field).replace('_', " ")
 }
 
-/// A field's value as people read it.
+/// Formats a field's value for display.
 pub fn cell(field: &str, value: &Value) -> String {
     match value {
         Value::Null => "-".to_owned(),
@@ -165,7 +162,7 @@ pub fn cell(field: &str, value: &Value) -> String {
         },
         Value::String(time) if is_time(field) => text::format_timestamp(time),
         Value::String(words) if words.contains('\n') => {
-            // A note may have several lines, and a row of a table has one.
+            // Notes may span several lines, but a table row has only one.
             let lines = words.lines().filter(|line| !line.trim().is_empty());
             text::sanitise(&lines.collect::<Vec<_>>().join("; ")).into_owned()
         }
@@ -178,23 +175,23 @@ pub fn cell(field: &str, value: &Value) -> String {
             .map(|(name, item)| format!("{}={}", text::sanitise(name), cell("", item)))
             .collect::<Vec<_>>()
             .join(", "),
-        // A transfer: who passed the call on, and to which number.
+        // A transfer: who transferred the call, and to which number.
         Value::Object(way) if way.contains_key("by") && way.contains_key("to") => {
             format!("{} to {}", cell("", &value["by"]), cell("", &value["to"]))
         }
-        // The other party of an agent's call, or one that has taken the place of another.
+        // The remote party of an agent's call, or a party that has replaced another.
         Value::Object(party) if party.contains_key("talks") => {
             let name = value["name"].as_str().unwrap_or_default();
             let number = cell("", &value["number"]);
             text::sanitise(format!("{name} {number}").trim()).into_owned()
         }
-        // The mark and the sentence that a supervisor has left on a recording.
+        // A supervisor's score and comment on a recording.
         Value::Object(review) if review.contains_key("mark") => {
             let [mark, by, text] = ["mark", "by", "text"].map(|name| cell("", &value[name]));
             let review = format!("{mark} by {by}: {text}");
             review.trim_end_matches(": ").to_owned()
         }
-        // The offer that stood on the customer's card, with the answer.
+        // The offer shown on the screen pop, with its result.
         Value::Object(offer) if offer.contains_key("segment") => {
             let [segment, result] = ["segment", "result"].map(|name| cell("", &value[name]));
             format!("{segment}: {result}")
@@ -210,7 +207,7 @@ pub fn cell(field: &str, value: &Value) -> String {
     }
 }
 
-/// True for a duration that is a matter of milliseconds.
+/// True for a duration that is shown in milliseconds.
 fn is_short(field: &str) -> bool {
     let fields = ["jitter", "round_trip", "took"];
     field.ends_with("_ms") && fields.iter().any(|short| field.starts_with(short))
@@ -220,7 +217,7 @@ fn is_plain(value: &Value) -> bool {
     value.is_number() || value.is_string()
 }
 
-/// Aligns rows in columns with two blanks between them. The last column is not padded.
+/// Aligns rows in columns two spaces apart. The last column is not padded.
 pub(super) fn layout(rows: &[Vec<String>], aligns: &[Align]) -> String {
     let columns = rows.iter().map(Vec::len).max().unwrap_or(0);
     let width = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(|cell| text::width(cell)).max();

@@ -184,7 +184,7 @@ fn wrap(rows: &[Vec<String>], columns: &[(usize, usize)]) -> Vec<Vec<String>> {
     lines
 }
 
-/// The label of a field whose API name is not the usual term.
+/// The display label of a field whose API name is not the standard term.
 pub fn label(field: &str) -> Option<&'static str> {
     Some(match field {
         "again" => "awaiting retry",

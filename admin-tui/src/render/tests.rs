@@ -1,4 +1,4 @@
-//! Golden output of each form.
+//! Golden tests for each output format.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! Cells of both formats, and a year of records.
+//! Cell formatting in both formats, and memory use on large exports.
 
 use std::io::Read;
 
@@ -87,7 +87,7 @@ fn a_workbook_has_numbers_as_text_and_local_times() {
     first.read_to_string(&mut cells).expect("UTF-8");
     for cell in [
         ">Started</t>",
-        // 2026-07-02 00:30, as Excel counts days.
+        // 2026-07-02 00:30 as an Excel serial date.
         "<v>46205.0208333",
         "<c r=\"B2\" t=\"inlineStr\"><is><t>=cmd|' /C calc'!A0</t></is></c>",
         "<c r=\"C2\" t=\"inlineStr\"><is><t>0301234567</t></is></c>",
@@ -126,7 +126,7 @@ fn a_broken_export_leaves_no_file() {
     assert_eq!(left, 0);
 }
 
-/// Memory this process has had at most, in kB.
+/// Peak resident memory of this process, in kB.
 fn memory_kb() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").expect("Linux");
     let line = status.lines().find(|line| line.starts_with("VmHWM:"));

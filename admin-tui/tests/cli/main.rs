@@ -1,5 +1,5 @@
-//! The program as scripts use it: exit codes, output streams and formats, with a small test node
-//! that answers from a table.
+//! CLI tests from a script's point of view: exit codes, output streams and formats, against a mock node with canned
+//! responses.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -13,7 +13,7 @@ mod tables;
 
 type Answers = BTreeMap<&'static str, (u16, &'static str)>;
 
-/// A node that answers each `METHOD path` from a table and remembers the requests.
+/// A mock node that serves a canned response per `METHOD path` and records the requests.
 struct TinyNode {
     url: String,
     asked: Arc<Mutex<Vec<String>>>,
@@ -39,7 +39,7 @@ impl TinyNode {
         run(&self.url, words)
     }
 
-    /// The requests received, except those for the paths of the node's files and for the other nodes.
+    /// The requests received, excluding credential and node discovery.
     fn asked(&self) -> Vec<String> {
         let asked = self.asked.lock().expect("nobody panicked");
         let by_itself = ["/health/files", "/v1/nodes/addresses"];

@@ -1,4 +1,4 @@
-//! How commands find the nodes: by a login, and by what they have learned.
+//! How commands find nodes: from a login, and from the discovery cache.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use super::*;
 
-/// The program of a user whose settings are in `folder`, with `typed` as standard input.
+/// Runs the CLI with `dir` as the configuration home and `input` as stdin.
 fn run_as_user(folder: &Path, words: &[&str], typed: &str) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_strowger"));
     for setting in ["STROWGER_API", "STROWGER_TOKEN_FILE", "STROWGER_CA_FILE"] {
@@ -57,7 +57,7 @@ fn learned_node_is_asked_when_the_only_one_named_is_dead() {
     let words = ["--token-file", token.to_str().expect("UTF-8"), "agent", "list"];
     let output = run(&dead, &words);
     assert_eq!(code(&output), 0, "{}", stderr(&output));
-    // That one belongs to no cluster which the token has seen.
+    // The configured node is not in the cache, so the cached nodes are not tried.
     assert_eq!(code(&run("http://127.0.0.99:9", &words)), 4);
 }
 
@@ -80,7 +80,7 @@ fn learned_node_that_is_down_is_not_forgotten() {
     assert_eq!(code(&output), 0, "{}", stderr(&output));
     let written = known.metadata().and_then(|about| about.modified());
     assert!(written.expect("there") > long_ago, "it has asked anew");
-    // Nobody has ever answered at the third address.
+    // The third address has never responded.
     let nodes = std::fs::read_to_string(&known).expect("there");
     assert_eq!(nodes, format!("{}\n{down}\n", node.url));
 }
@@ -89,7 +89,7 @@ fn learned_node_that_is_down_is_not_forgotten() {
 fn refusal_of_a_large_site_is_heard() {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let url = format!("http://{}", listener.local_addr().expect("bound"));
-    // Like a node, it refuses the token without reading what follows.
+    // Like a real node, reject the token without reading the body.
     std::thread::spawn(move || {
         for mut socket in listener.incoming().flatten() {
             let lines = BufReader::new(&socket).lines();

@@ -1,4 +1,4 @@
-//! Tables that a spreadsheet program saves, written and read back by the program, and long lists.
+//! Spreadsheet export and import, and long lists.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! The clock by which leases end.
+//! The clock used for lease expiry.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ impl BootTime {
         Self(now.into())
     }
 
-    /// The moment this long after the machine's start.
+    /// The instant this long after boot.
     pub fn from_uptime(span: Duration) -> Self {
         Self(span)
     }
@@ -26,7 +26,7 @@ impl BootTime {
         Self(self.0.saturating_sub(span))
     }
 
-    /// Time from `earlier` to this moment; zero when it is later.
+    /// The time elapsed since `earlier`; zero if `earlier` is later.
     pub fn since(self, earlier: Self) -> Duration {
         self.0.saturating_sub(earlier.0)
     }

@@ -14,7 +14,7 @@ use strowger_port::time::{ClockStep, LogTime, OUTAGE_MS_MAX, StepCause};
 use crate::BootTime;
 use crate::limits::CLOCK_OFFSET_MAX_MS;
 
-/// Older readings of a peer's clock do not count. Peers send five to ten a second.
+/// Older readings of a peer's clock are ignored. Peers send five to ten per second.
 const READING_AGE_MAX: Duration = Duration::from_secs(1);
 /// How long a starting leader waits for a majority of clocks to agree.
 const START_WAIT: Duration = Duration::from_secs(1);
@@ -22,9 +22,9 @@ const START_WAIT: Duration = Duration::from_secs(1);
 const STEP_DELAY: Duration = Duration::from_secs(2);
 /// Smaller errors are slewed, by one part in this many.
 const SLEW_DIVISOR: i64 = 100;
-/// The leader prefers its own clock this close to the majority's, because it reads it without delay.
+/// The leader prefers its own clock when it is this close to the majority's, because it reads it without network delay.
 const OWN_CLOCK_MARGIN_MS: i64 = 100;
-/// 2026-01-01, before the first release. A clock that shows less has lost its battery, and has no vote.
+/// 2026-01-01, before the first release. A clock that reads earlier has a dead RTC battery, and gets no vote.
 const EARLIEST_DATE_MS: i64 = 1_767_225_600_000;
 
 /// One node's view of cluster time.
@@ -43,7 +43,7 @@ struct State {
     steering: Option<Steering>,
 }
 
-/// Exists while this node leads.
+/// Clock steering state, present only while this node is the leader.
 #[derive(Clone, Copy)]
 struct Steering {
     since: BootTime,
@@ -64,12 +64,13 @@ impl ClusterClock {
         (state.is_synced || state.log.stamp_ms > 0).then(|| unsigned(state.date(now)))
     }
 
-    /// False until this process has heard the leader's time, or has polled the voters as leader. It may not stamp before.
+    /// False until this process has received the leader's time, or has polled the voters as leader. It must not stamp
+    /// entries before then.
     pub fn is_synced(&self) -> bool {
         self.0.lock().is_synced
     }
 
-    /// The state machine has been loaded, or has applied entries.
+    /// Call after the state machine is loaded or has applied entries.
     pub fn on_applied(&self, log: LogTime, now: BootTime) {
         let mut state = self.0.lock();
         let stamp = log.stamp_ms.cast_signed();
@@ -79,6 +80,7 @@ impl ClusterClock {
         if state.steering.is_none() && (1..=measured + 2 * CLOCK_OFFSET_MAX_MS).contains(&added) {
             state.base_us -= added * 1_000;
         }
+        // Stamps must never fall behind the log, or this node would stamp entries out of order as leader.
         if stamp > state.stamp(now) {
             state.set_stamp(stamp, now);
         }
@@ -90,6 +92,7 @@ impl ClusterClock {
         let mut state = self.0.lock();
         let own = unsigned(state.stamp(now));
         let lowest = state.log.stamp_ms.max(*bounds.start());
+        // The round trip only bounds the leader's stamp, so the local one moves no further than those bounds require.
         let stamp = own.min(*bounds.end()).max(lowest);
         if stamp != own {
             state.set_stamp(stamp.cast_signed(), now);
@@ -113,12 +116,14 @@ impl ClusterClock {
     ) -> Option<ClockStep> {
         let mut state = self.0.lock();
         state.readings.insert(own, (system_ms, now));
+        // An empty log has no cluster time to continue from.
         if state.log.stamp_ms == 0 {
             state.set_stamp(system_ms.cast_signed(), now);
             state.is_synced = true;
             return None;
         }
         let fresh = Steering { since: now, last: now, error: None };
+        // After a pause in steering, the earlier error is stale and must not count towards `STEP_DELAY`.
         let before = state.steering.filter(|known| now.since(known.last) < READING_AGE_MAX).unwrap_or(fresh);
         let (poll, date) = (state.poll(voters, now), state.date(now));
         let error = poll.target(date, system_ms.cast_signed()) - date;
@@ -129,7 +134,9 @@ impl ClusterClock {
             if !is_decided && now.since(before.since) < START_WAIT {
                 return None;
             }
+            // Any positive error at startup is downtime, which is stepped even if it is small enough to slew.
             let step = (error > 0 || !agrees(error, 0)).then(|| state.step(error, StepCause::Start, now)).flatten();
+            // Proposals wait until the step is applied, so that none gets the date from before the outage.
             state.is_synced = step.is_none();
             return step;
         }
@@ -143,12 +150,12 @@ impl ClusterClock {
         (now.since(lasting.1) >= STEP_DELAY).then(|| state.step(error, cause, now)).flatten()
     }
 
-    /// This leader's step is committed and applied.
+    /// Call once this leader's step is committed and applied.
     pub fn on_step_applied(&self) {
         self.0.lock().is_synced = true;
     }
 
-    /// This node does not lead.
+    /// Stops steering, when this node is not the leader.
     pub fn resign(&self) {
         self.0.lock().steering = None;
     }
@@ -167,7 +174,8 @@ impl State {
         self.stamp(now).saturating_add(self.log.offset_ms)
     }
 
-    /// Before level 3 only the stamps can move the date, and retention follows them. So they bridge an outage, but no more.
+    /// Before level 3, only the stamps can move the date, and retention depends on them. They may therefore jump by the
+    /// length of an outage, but no further.
     fn step(&mut self, error: i64, cause: StepCause, now: BootTime) -> Option<ClockStep> {
         if self.log.can_step {
             let date_ms = unsigned(self.date(now) + error);
@@ -186,6 +194,8 @@ impl State {
             .filter(|(_, at)| now.since(*at) < READING_AGE_MAX)
             .map(|(ms, at)| ms.cast_signed().saturating_add(micros(now.since(*at)) / 1_000))
             .collect();
+        // Checked before implausible clocks are dropped: a voter with a dead RTC has responded, so startup need not
+        // wait for it.
         let is_complete = clocks.len() == voters.len();
         clocks.retain(|clock| *clock >= EARLIEST_DATE_MS);
         clocks.sort_unstable();
@@ -193,7 +203,7 @@ impl State {
     }
 }
 
-/// The voters' system clocks at one moment.
+/// A snapshot of the voters' system clocks.
 struct Poll {
     /// Ascending.
     clocks: Vec<i64>,
@@ -202,7 +212,7 @@ struct Poll {
 }
 
 impl Poll {
-    /// The time nearest to `date` that no majority finds too early or too late.
+    /// Clamps `date` so that no majority of the clocks is ahead of it or behind it.
     fn target(&self, date: i64, own: i64) -> i64 {
         let earliest = self.clocks.iter().nth_back(self.majority - 1);
         let Some((earliest, latest)) = earliest.zip(self.clocks.get(self.majority - 1)) else {

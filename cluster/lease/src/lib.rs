@@ -1,20 +1,17 @@
-//! Leases: the right to act alone for a short time, granted by a leader that a quorum has
-//! confirmed.
+//! Leases: the short-lived right to act without consensus, granted by a quorum-confirmed leader.
 //!
-//! A node asks every [`limits::LEASE_RENEWAL`]. The leader answers with the remaining time of its
-//! own lease, which lasts the configured length from its last quorum-confirmed
-//! heartbeat. The node counts that time from the moment it *sent* its request. So every
-//! lease of a deposed leader ends within one lease length of its last quorum, and after waiting so
-//! long a new leader knows that a silent node has none.
+//! A node renews every [`limits::LEASE_RENEWAL`]. The leader replies with the remainder of its own lease, which runs
+//! for the configured length from its last quorum-confirmed heartbeat. The node counts that time from when it *sent*
+//! its request. Every lease from a deposed leader therefore expires within one lease length of that leader's last
+//! quorum, so after waiting that long a new leader knows that a silent node holds none.
 //!
-//! The new leader need not count from its own election. Every quorum that confirmed an earlier
-//! leader shares a voter with every quorum that supports the new one. So the new leader asks the
-//! voters when they last heard of any other leader ([`Leases::since_other_leader`]). Older leases end
-//! at most one lease length after the latest of these times. If the old leader fell silent, the
-//! voters have usually waited that long before they voted.
+//! The new leader need not count from its own election. Every quorum that confirmed an earlier leader shares a voter
+//! with every quorum that supports the new one, so the new leader asks the voters when they last heard from any other
+//! leader ([`Leases::since_other_leader`]). Older leases expire at most one lease length after the latest of these
+//! times. If the old leader went silent, the voters have usually waited that long before voting.
 //!
-//! Usually nobody has to wait for the end of such a lease: a node also needs a much shorter one
-//! from the voters ([`HeartbeatTracker`]).
+//! Failover rarely has to wait for such a lease to expire, because a node also needs a much shorter one from the voters
+//! ([`HeartbeatTracker`]).
 
 mod boot_time;
 mod clock;
@@ -35,7 +32,7 @@ pub use crate::pulse::{Heartbeat, HeartbeatTracker, VotersHash};
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct LeaseRequest {
     pub incarnation: IncarnationNumber,
-    /// The node's estimate of how far its clock is from the leader's, in ms.
+    /// The node's estimated clock offset from the leader, in ms.
     pub offset_ms: i64,
     /// Its system clock, ms since 1970 UTC; absent before level 3.
     #[serde(default, skip_serializing_if = "strowger_port::encoding::is_default")]
@@ -65,7 +62,7 @@ pub struct Leases {
 struct State {
     /// Length of the leases that this node grants.
     length: Duration,
-    /// Length of the longest leases known from other leaders; `None` before the first.
+    /// The longest lease length seen from other leaders, if any.
     others: Option<Duration>,
     own_until: Option<BootTime>,
     /// The last verdict for which the lease was surrendered, and when.
@@ -74,12 +71,12 @@ struct State {
     lapses: u64,
     confirmed: Option<BootTime>,
     leader_since: Option<BootTime>,
-    /// Time at which a quorum confirmed this leader again after a pause longer than a lease.
+    /// When this leader regained its quorum after losing it for longer than a lease.
     found_again: Option<BootTime>,
-    /// For each peer, the last time this node heard of it as leader.
+    /// When this node last saw each peer as leader.
     met: HashMap<NodeNumber, BootTime>,
-    /// Which leaders this node confirmed before this time is unknown: it had just started, its
-    /// members had changed, or it was the leader itself. `None` when not even this time is known.
+    /// This node does not know which leaders it confirmed before this time, because it had just started, the membership
+    /// had changed, or it was the leader itself. `None` if even that time is unknown.
     unsure_until: Option<BootTime>,
     /// On a leader: no majority confirmed an earlier leader after this time.
     last_confirmation: Option<BootTime>,
@@ -99,7 +96,7 @@ impl Leases {
         self.state.lock().length
     }
 
-    /// Another leader's leases last for `length`.
+    /// Records another leader's lease length.
     pub fn observe_length(&self, length: Duration) {
         let mut state = self.state.lock();
         state.others = state.others.max(Some(length));
@@ -111,9 +108,9 @@ impl Leases {
             return;
         }
         if !leads {
+            // A later leader's poll must allow for the leases that this node granted until now.
             state.unsure_until = state.unsure_until.max(Some(now));
-            // The next leader waits until the leases granted here have ended. That includes this
-            // node's own.
+            // The next leader waits for all leases granted here to expire, so this node may keep its own until then.
             let own = state.confirmed.map(|at| at.plus(state.length));
             state.own_until = state.own_until.max(own);
         }
@@ -125,21 +122,21 @@ impl Leases {
         state.offsets.clear();
     }
 
-    /// Until `at`, this node may have confirmed leaders that it knows nothing of.
+    /// Records that this node may have confirmed unknown leaders until `at`.
     pub fn set_uncertain_until(&self, at: BootTime) {
         let mut state = self.state.lock();
         state.unsure_until = state.unsure_until.max(Some(at));
     }
 
-    /// This node heard of the leader `leader` at `at` or a little later.
+    /// Records that this node saw `leader` as leader at `at` or slightly later.
     pub fn observe_leader(&self, leader: NodeNumber, at: BootTime) {
         let mut state = self.state.lock();
         let met = state.met.entry(leader).or_insert(at);
         *met = (*met).max(at);
     }
 
-    /// Answers the leader `asker`: the minimum time since this node confirmed any other leader,
-    /// or was the leader itself. `None` while it is the leader, or when it does not know.
+    /// The reply to a poll by the leader `requester`: a lower bound on the time since this node confirmed any other
+    /// leader or was the leader itself. `None` while it is the leader, or if unknown.
     pub fn since_other_leader(&self, asker: NodeNumber, now: BootTime) -> Option<Duration> {
         let state = self.state.lock();
         let unsure = state.unsure_until?;
@@ -149,18 +146,18 @@ impl Leases {
         Some(now.since(state.last_met(asker).map_or(unsure, |met| met.max(unsure))))
     }
 
-    /// On a leader: true while the answers of voters could still shorten its wait.
+    /// On a leader: whether polling the voters could still shorten its wait for inherited leases.
     pub fn should_poll_voters(&self, now: BootTime) -> bool {
         let state = self.state.lock();
         let waits = |since: BootTime| now < since.plus(state.inherited());
         state.last_confirmation.is_none() && state.leader_since.is_some_and(waits)
     }
 
-    /// On the leader `own`: a majority, counting this leader itself, has confirmed no other
-    /// leader after `at`.
+    /// On the leader `self_id`: records that a majority, including itself, has confirmed no other leader after `at`.
     pub fn bound_previous_leases(&self, own: NodeNumber, at: BootTime) {
         let mut state = self.state.lock();
         if state.leader_since.is_some()
+            // Its own response counts towards the majority, so its own history must be known too.
             && let Some(unsure) = state.unsure_until
         {
             let last = state.last_met(own).max(Some(unsure.max(at)));
@@ -168,7 +165,7 @@ impl Leases {
         }
     }
 
-    /// A quorum answered requests that this leader sent at `at`.
+    /// Records that a quorum acknowledged the requests this leader sent at `at`.
     pub fn confirm(&self, at: BootTime) {
         let mut state = self.state.lock();
         let lapsed = |last: BootTime| last.plus(state.length) < at;
@@ -178,7 +175,7 @@ impl Leases {
         state.confirmed = state.confirmed.max(Some(at));
     }
 
-    /// On a leader: when it sent the last requests that a quorum has answered.
+    /// On a leader: the send time of the last requests that a quorum acknowledged.
     pub fn confirmed_at(&self) -> Option<BootTime> {
         self.state.lock().confirmed
     }
@@ -188,7 +185,7 @@ impl Leases {
         self.state.lock().remaining(now)
     }
 
-    /// Grants `node` the remaining time.
+    /// Grants `node` the remainder of this leader's own lease, and returns that duration.
     pub fn grant(&self, node: NodeNumber, offset_ms: i64, now: BootTime) -> Duration {
         let mut state = self.state.lock();
         let remaining = state.remaining(now);
@@ -201,18 +198,20 @@ impl Leases {
         remaining
     }
 
-    /// This node got a lease that lasts for `remaining` from the time `sent`.
+    /// Records a grant that lasts for `remaining` from the time `sent`.
     pub fn on_granted(&self, sent: BootTime, remaining: Duration, offset_ms: i64) {
         let mut state = self.state.lock();
+        // A grant requested before the surrender may predate the verdict, and must not restore the lease.
         let is_void = state.surrendered.is_some_and(|(_, at)| sent < at);
         if !remaining.is_zero() && !is_void {
+            // Counting from `sent` makes the lease end here no later than on the leader, whatever the network delay.
             state.own_until = state.own_until.max(Some(sent.plus(remaining)));
         }
         state.own_offset = offset_ms;
     }
 
-    /// This node has learnt that it was declared down: its lease ends, as do grants in flight. Calls with
-    /// the same `verdict` after the first do nothing.
+    /// Gives up the lease and voids grants in flight, once this node learns that it was declared down. Idempotent for
+    /// the same `verdict`.
     pub fn surrender(&self, verdict: u64, now: BootTime) {
         let mut state = self.state.lock();
         if state.surrendered.is_none_or(|(last, _)| last != verdict) {
@@ -220,14 +219,14 @@ impl Leases {
         }
     }
 
-    /// A grant has arrived at `now`. True if the lease before it had ended.
+    /// Call when a grant arrives at `now`. Counts a lapse and returns true if the previous lease had expired.
     pub fn record_lapse(&self, now: BootTime) -> bool {
         let has_lapsed = !self.is_valid(now);
         self.state.lock().lapses += u64::from(has_lapsed);
         has_lapsed
     }
 
-    /// How many grants came after the end of the lease. Before each, the node may have been declared down.
+    /// The number of grants that arrived after the lease had expired. The node may have been declared down before each.
     pub fn lapses(&self) -> u64 {
         self.state.lock().lapses
     }
@@ -237,28 +236,28 @@ impl Leases {
         !self.time_left(now).is_zero()
     }
 
-    /// For how long this node may act if it hears nothing more; zero when it may not act.
+    /// How long this node may act without a renewal; zero if it may not act.
     pub fn time_left(&self, now: BootTime) -> Duration {
         let state = self.state.lock();
         let own = state.own_until.map(|until| until.since(now));
         state.remaining(now).max(own.unwrap_or_default())
     }
 
-    /// On a confirmed leader: true when the lease of `node` has certainly run out.
+    /// On a confirmed leader: whether the lease of `node` has definitely expired.
     pub fn has_expired(&self, node: NodeNumber, now: BootTime) -> bool {
         let state = self.state.lock();
         let Some(since) = state.leader_since else {
             return false;
         };
+        // Without a quorum, a newer leader may be granting leases that this node cannot see.
         if state.remaining(now).is_zero() {
             return false;
         }
-        // An earlier leader could grant leases until it lost its quorum, at the latest when this
-        // leader took over. A living node asks this leader soon.
+        // A previous leader could grant leases until it lost its quorum, at the latest when this leader took over. Live
+        // nodes get a grace period to renew with this leader.
         let last = state.last_confirmation.map_or(since, |last| last.min(since));
         let come_forward = since.plus(limits::COME_FORWARD);
-        // A leader that had lost its quorum could grant nothing, so give the others time to ask
-        // again.
+        // Without a quorum this leader could grant nothing, so give the others time to renew.
         let found_again = state.found_again.map(|at| at.plus(state.length));
         let come_forward = come_forward.max(found_again.unwrap_or(since));
         let inherited = last.plus(state.inherited()).max(come_forward);
@@ -266,14 +265,13 @@ impl Leases {
         now > inherited.max(granted).plus(limits::LEASE_MARGIN)
     }
 
-    /// How far this node's clock is from the leader's, in ms.
+    /// This node's clock offset from the leader, in ms.
     pub fn own_offset(&self) -> i64 {
         self.state.lock().own_offset
     }
 
-    /// On the leader: how far each known clock is from the median of all, the leader's own (node
-    /// `leader`) included. Empty for fewer than three clocks, because two cannot show which one
-    /// is wrong.
+    /// On the leader: each known clock's offset from the median, including its own (node `leader`). Empty for fewer
+    /// than three clocks, because two cannot show which one is wrong.
     pub fn offsets_from_median(&self, leader: NodeNumber) -> Vec<(NodeNumber, i64)> {
         let state = self.state.lock();
         let mut clocks: Vec<(NodeNumber, i64)> = state.offsets.iter().map(|(node, offset)| (*node, *offset)).collect();
@@ -288,13 +286,13 @@ impl Leases {
 }
 
 impl State {
-    /// The last time this node heard of a leader other than `except`.
+    /// When this node last saw a leader other than `except`.
     fn last_met(&self, except: NodeNumber) -> Option<BootTime> {
         let others = self.met.iter().filter(|(leader, _)| **leader != except);
         others.map(|(_, at)| *at).max()
     }
 
-    /// The longest time that a lease granted by an earlier leader may still last.
+    /// The longest possible length of a lease granted by a previous leader.
     fn inherited(&self) -> Duration {
         self.others.unwrap_or(limits::LEASE_MAX).max(self.length)
     }

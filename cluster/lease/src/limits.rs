@@ -1,59 +1,58 @@
-//! The times of leases, each with its reason.
+//! Lease and failure detector timing.
 
 use std::time::Duration;
 
-/// The longest lease a leader may grant. If a new leader does not know the length of earlier
-/// leases, it waits this long before it treats a silent node's lease as over.
+/// The longest lease a leader may grant. A new leader that does not know the length of earlier leases waits this long
+/// before it treats a silent node's lease as expired.
 pub const LEASE_MAX: Duration = Duration::from_millis(1_000);
 
-/// How often a node asks the leader to renew its lease.
+/// Interval between lease renewal requests.
 pub const LEASE_RENEWAL: Duration = Duration::from_millis(100);
 
-/// A new leader waits this long for the other nodes to ask it for a lease; only then does it
-/// treat a node that has not asked as silent. Three renewals fit in.
+/// How long a new leader waits for a node's first lease request before it treats the node as silent. Covers three
+/// renewals.
 pub const COME_FORWARD: Duration = Duration::from_millis(300);
 
-/// Added to a lease before it counts as over, because clocks run at different speeds.
+/// Clock drift allowance, added to a lease before it counts as expired.
 pub const LEASE_MARGIN: Duration = Duration::from_millis(50);
 
-/// Time between two pulses from one node to another.
 pub const PULSE: Duration = Duration::from_millis(25);
 
-/// After this time without a pulse, the peer's machine is probed.
+/// Heartbeat silence after which the peer's host is probed.
 pub const MISSED: Duration = Duration::from_millis(125);
 
-/// A node is reported when neither it nor its machine has answered for this long. That is a pause of
-/// 200 ms, a [`PULSE`] before it, and the time for a probe after it.
+/// A node is reported when neither it nor its host has responded for this long. Covers a 200 ms pause, one
+/// [`HEARTBEAT_INTERVAL`] before it and one probe after it.
 pub const VANISHED: Duration = Duration::from_millis(235);
-/// At least so many probes must have gone unanswered by then,
+/// Unanswered probes required before a host counts as unreachable.
 pub const PROBES_MIN: u32 = 8;
-/// and the last of them must have left this late: after such a pause.
+/// The last unanswered probe must have been sent this far into the silence, so that it follows a 200 ms pause.
 pub const LAST_PROBE: Duration = Duration::from_millis(225);
 
-/// A node whose machine answers is reported after this time without a pulse. Pulses have a thread of
-/// their own, so they go on while the node is merely busy.
+/// Heartbeat silence after which a node is reported even though its host responds. Heartbeats have a dedicated thread,
+/// so they continue while the node is merely busy.
 pub const HANGS: Duration = Duration::from_millis(500);
-/// The reporting node must have run for at least so many [`PULSE`]s of that time.
+/// Heartbeat ticks that the reporting node must itself have run during [`HANG_TIMEOUT`].
 pub const TURNS_MIN: u32 = 12;
 
-/// The others get ready to take over from a node this long before it can be reported. They need less for
-/// hundreds of calls. A process that only pauses for 200 ms does not get that far.
+/// Peers pre-warm a failover this long before a node can be reported, which is enough for hundreds of calls. A process
+/// pause of 200 ms does not trigger it.
 pub const FORESIGHT: Duration = Duration::from_millis(90);
 
-/// How long an echo lets a node act. It is shorter than [`VANISHED`], because clocks run at different
-/// speeds and what the node has just sent takes time to leave.
+/// The lease that a heartbeat ack grants. Shorter than [`HOST_TIMEOUT`] to allow for clock drift and for packets that
+/// the node has queued but not yet sent.
 pub const ECHO_LEASE: Duration = Duration::from_millis(200);
 
-// A leap of the wall clock can make a pulse seem one `PULSE` older than it is.
+// A wall clock jump can make a heartbeat appear one `HEARTBEAT_INTERVAL` older than it is.
 const _: () = assert!(ECHO_LEASE.as_millis() + PULSE.as_millis() < VANISHED.as_millis());
 
-/// How long a voter may report a node after the node's last permit. Afterwards the leader's lease
-/// ends soon anyway.
+/// How long a voter may report a node after the node's last permit. By then the leader's lease is about to expire
+/// anyway.
 pub const PERMIT: Duration = Duration::from_millis(1_000);
 
-/// How long the verdict that a process has died stands against signs of life. Its last messages have
-/// arrived by then. A later one proves the verdict wrong: a firewall's REJECT looks like a closed port.
+/// How long a crash verdict overrides messages from the process, which may still be in flight. A later message
+/// disproves the verdict: a firewall's REJECT looks like a closed port.
 pub const VERDICT_HOLD: Duration = Duration::from_secs(2);
 
-/// Clocks this close agree. A node that is further from the majority raises an alarm, and may not lead.
+/// Tolerated clock skew. A node that is further from the majority raises an alarm and may not lead.
 pub const CLOCK_OFFSET_MAX_MS: i64 = 500;

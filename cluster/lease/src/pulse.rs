@@ -1,24 +1,23 @@
-//! Pulses: a second, much shorter lease, which a node gets from the voters and not from the leader.
+//! Heartbeat leases: a second, much shorter lease that a node obtains from the voters rather than the leader.
 //!
-//! The leader's lease has to be long, since it passes through agreement, and a busy node must not
-//! lose it. Waiting for its end would leave the calls of a machine without power silent for
-//! seconds. So nodes also send each other a pulse every [`limits::PULSE`], and each pulse repeats
-//! the time of the last one that came from the other side (the *echo*).
+//! The leader's lease has to be long, since it goes through consensus and a busy node must not lose it. Waiting for it
+//! to expire would leave calls without audio for seconds after a power failure. So nodes also exchange a heartbeat
+//! every [`limits::HEARTBEAT_INTERVAL`], and each heartbeat echoes the timestamp of the last one received (the *ack*).
 //!
-//! - A voter that has heard nothing of a node for a while *reports* it as silent when asked. If
-//!   a majority does, the leader may declare the node down at once.
-//! - A node acts only while no majority can report it. An echo shows that a voter will not do so
-//!   for [`limits::ECHO_LEASE`], counted from when the echoed pulse was sent.
-//! - A voter may report a node only with its *permit*, which the node gives with each pulse while
-//!   the echoes are prompt, and which ends after [`limits::PERMIT`]. So a voter that is dead, far
-//!   away or behind a firewall soon costs the node nothing.
-//! - Each pulse tells how often its sender has reported the receiver. When that changes, or a
-//!   permit has ended, the receiver may have been declared down. It then relies on this voter again
-//!   only after a *check*: it has applied the log of a leader that a quorum has confirmed since.
+//! - A voter that has received nothing from a node for a while *reports* it as silent when polled. If a majority does,
+//!   the leader may declare the node down immediately.
+//! - A node acts only while no majority can report it. An ack guarantees that the voter will not do so for
+//!   [`limits::ACK_LEASE`], counted from when the acked heartbeat was sent.
+//! - A voter may report a node only with its *permit*, which the node issues with each heartbeat while acks are timely,
+//!   and which expires after [`limits::PERMIT_TTL`]. So a voter that is dead, has high latency or is firewalled soon
+//!   stops affecting the node.
+//! - Each heartbeat carries the number of times its sender has reported the receiver. When that changes, or a permit
+//!   has expired, the receiver may have been declared down. It then relies on this voter again only after a
+//!   *revalidation*: applying the log of a leader that a quorum has since confirmed.
 //!
-//! Invariant: if a leader has asked, a majority has reported a node, and the leader has granted
-//! it no lease since it asked, then [`HeartbeatTracker::lease_remaining`] of that node is zero, and stays so until the
-//! node has applied what the leader has proposed before its next grant.
+//! Invariant: if a majority has reported a node in a leader's poll, and the leader has granted it no lease since the
+//! poll, then [`HeartbeatTracker::lease_remaining`] of that node is zero, and stays zero until the node has applied
+//! everything the leader proposed before its next grant.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -29,74 +28,73 @@ use strowger_port::{IncarnationNumber, NodeNumber};
 
 use crate::{BootTime, limits};
 
-/// Stands for a set of voters, so that two nodes can tell whether they mean the same ones.
+/// Identifies a voter set, so that two nodes can check that they use the same one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VotersHash(pub u64);
 
 impl VotersHash {
-    /// The hash of these voters; never the default, which stands for none.
+    /// Never returns the default value, which means no voter set.
     pub fn from_voters(voters: &BTreeSet<NodeNumber>) -> Self {
         let add = |hash: u64, voter: &u64| (hash ^ voter).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         Self(voters.iter().fold(u64::MAX, add).rotate_left(32) | 1)
     }
 }
 
-/// One pulse from one node to another.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Heartbeat {
-    /// When it was sent, on the sender's clock.
+    /// Send time, on the sender's clock.
     pub sent: BootTime,
-    /// `sent` of the receiver's last pulse.
+    /// `sent` of the last heartbeat from the receiver.
     pub echo: Option<BootTime>,
-    /// The receiver may report the sender for [`limits::PERMIT`] from this time of its own clock.
+    /// The receiver may report the sender for [`limits::PERMIT_TTL`] from this time, on the receiver's clock.
     pub permit: Option<BootTime>,
-    /// The voters among which the sender counts its majority.
+    /// The voter set from which the sender computes its majority.
     pub voters: VotersHash,
     /// How often the sender has reported the receiver as silent.
     pub reports: u32,
-    /// The sender's lease is running out, so it asks for an echo at once.
+    /// The sender's lease is about to expire, so it requests an immediate ack.
     pub is_urgent: bool,
 }
 
-/// Everything this node knows from pulses.
+/// This node's heartbeat lease and failure detector state.
 pub struct HeartbeatTracker {
     own: NodeNumber,
     state: Mutex<State>,
 }
 
 struct State {
-    /// When this process started. An earlier one may have given permits until then.
+    /// Process start time. A previous incarnation may have issued permits until then.
     started: BootTime,
     peers: BTreeMap<NodeNumber, Peer>,
-    /// The voters among which this node counts; `None` before the first check.
+    /// The voter set used for the majority; `None` before the first revalidation.
     voters: Option<BTreeSet<NodeNumber>>,
     /// This node has applied the log of a leader that a quorum confirmed at this time.
     checked: BootTime,
     checks: u64,
-    /// See [`HeartbeatTracker::stretched`].
+    /// See [`HeartbeatTracker::with_timeout_factor`].
     factor: u32,
 }
 
-/// A node from which a pulse has come.
+/// A node from which a heartbeat has been received.
 #[derive(Default)]
 struct Peer {
     incarnation: Option<IncarnationNumber>,
-    /// Its last pulse, and when that arrived.
+    /// The last heartbeat and its arrival time.
     last: Heartbeat,
     heard: BootTime,
-    /// `sent` of its last pulse with a prompt echo, and when that was read.
+    /// `sent` of the last heartbeat with a timely ack, and when it was read.
     permit: Option<BootTime>,
     permitted: BootTime,
-    /// It has not reported this node after this time, as far as its pulses say.
+    /// The latest time at which the peer may have reported this node, according to its heartbeats.
     reported_us: BootTime,
     /// How often this node has reported it.
     reports: u32,
-    /// Its last sign of life: a pulse, or an answer of its machine.
+    /// The time of the last heartbeat or probe response.
     machine_heard: BootTime,
-    /// Since that sign: attempts to connect to its machine, and the time of the last.
+    /// Probes sent since `host_seen_at`, and the time of the last one.
     probes: u32,
     probed: BootTime,
-    /// Since its last pulse: turns in which this node ran and heard none.
+    /// Ticks that this node has run since the last heartbeat.
     turns: u32,
 }
 
@@ -113,18 +111,18 @@ impl HeartbeatTracker {
         Self { own, state: Mutex::new(state) }
     }
 
-    /// Multiplies [`limits::ECHO_LEASE`] and the silence after which a peer is reported.
+    /// Multiplies [`limits::ACK_LEASE`] and the timeouts after which a peer is reported.
     #[must_use]
     pub fn stretched(mut self, factor: u32) -> Self {
         self.state.get_mut().factor = factor;
         self
     }
 
-    /// The next pulse for this incarnation of `node`.
+    /// The next heartbeat for this incarnation of `node`.
     pub fn next_heartbeat(&self, node: NodeNumber, incarnation: IncarnationNumber, now: BootTime) -> Heartbeat {
         let state = self.state.lock();
         let peer = state.peers.get(&node);
-        // Times of another process may be those of another clock.
+        // Timestamps from another incarnation may come from a different clock.
         let same = peer.filter(|peer| peer.incarnation == Some(incarnation));
         Heartbeat {
             sent: now,
@@ -136,8 +134,8 @@ impl HeartbeatTracker {
         }
     }
 
-    /// True if `node` needs a pulse every [`limits::PULSE`]: it has been heard lately, and it or this
-    /// node is a voter.
+    /// Whether `node` needs a heartbeat every [`limits::HEARTBEAT_INTERVAL`]: it was seen recently, and it or this node
+    /// is a voter.
     pub fn needs_fast_heartbeat(&self, node: NodeNumber, now: BootTime) -> bool {
         let state = self.state.lock();
         let votes = |voters: &BTreeSet<_>| voters.contains(&node) || voters.contains(&self.own);
@@ -145,7 +143,7 @@ impl HeartbeatTracker {
         state.voters.as_ref().is_none_or(votes) && state.peers.get(&node).is_some_and(is_recent)
     }
 
-    /// A pulse of this incarnation of `node` was read at `now`, and had `waited` for that.
+    /// Records a heartbeat that was read at `now` after being queued for `waited`.
     pub fn on_heartbeat(
         &self,
         node: NodeNumber,
@@ -154,8 +152,7 @@ impl HeartbeatTracker {
         waited: Duration,
         now: BootTime,
     ) {
-        // A time that this clock has not reached was recorded elsewhere, or before the machine started.
-        // It would make a lease or a permit last too long.
+        // A future timestamp comes from another host or an earlier boot, and would overextend a lease or permit.
         if pulse.echo.max(pulse.permit) > Some(now) {
             return;
         }
@@ -163,9 +160,12 @@ impl HeartbeatTracker {
         let (permitted, factor) = (state.started, state.factor);
         let peer = state.peers.entry(node).or_insert_with(|| Peer { permitted, ..Peer::default() });
         let is_same = peer.incarnation == Some(incarnation);
+        // A restart resets the peer's report count, so a new incarnation may hide a report. No report can be later than
+        // the expiry of our last permit.
         if !is_same || pulse.reports != peer.last.reports {
             peer.reported_us = now.min(permit_end(peer.permitted));
         }
+        // A voter whose acks are late gets no new permit. Otherwise its latency alone would keep this node from acting.
         if is_prompt(&pulse, now, factor) {
             (peer.permit, peer.permitted) = (Some(pulse.sent), now);
         } else if !is_same {
@@ -173,20 +173,20 @@ impl HeartbeatTracker {
         }
         peer.incarnation = Some(incarnation);
         peer.last = pulse;
-        // The wait is measured by the wall clock, which may have leapt.
+        // `waited` is measured on the wall clock, which may have jumped.
         let arrived = now.minus(waited.min(limits::PULSE));
         (peer.heard, peer.machine_heard) = (arrived, arrived);
         (peer.probes, peer.turns) = (0, 0);
     }
 
-    /// For how long no majority can report this node; zero when one may have.
+    /// How long no majority can report this node; zero if one already may have.
     pub fn lease_remaining(&self, now: BootTime) -> Duration {
         let state = self.state.lock();
         let voters = state.voters.as_ref();
         voters.map_or(Duration::ZERO, |voters| state.left(self.own, voters, now))
     }
 
-    /// True if a check would let this node rely on more of the present `voters`.
+    /// Whether a revalidation would let this node rely on more of the current `voters`.
     pub fn needs_revalidation(&self, voters: &BTreeSet<NodeNumber>, now: BootTime) -> bool {
         let state = self.state.lock();
         let is_open = |voter: &NodeNumber| {
@@ -198,39 +198,38 @@ impl HeartbeatTracker {
         state.voters.as_ref() != Some(voters) || others.any(is_open)
     }
 
-    /// This node has applied the log of a leader that a quorum confirmed at `confirmed`, and that log
-    /// names these `voters`.
+    /// Records that this node has applied the log of a leader that a quorum confirmed at `confirmed`, and that this log
+    /// lists `voters`.
     pub fn on_revalidated(&self, confirmed: BootTime, voters: &BTreeSet<NodeNumber>, now: BootTime) {
         let mut state = self.state.lock();
         state.checked = state.checked.max(confirmed);
         state.checks += 1;
-        // Other voters do no harm: the leader accepts only reports about its own set.
+        // Keeping an outdated voter set is safe: the leader accepts only reports for its own set.
         if !state.left(self.own, voters, now).is_zero() {
             state.voters = Some(voters.clone());
         }
     }
 
-    /// The number of checks so far. If it is the same after a time without a lease, the node was not
-    /// declared down meanwhile.
+    /// The revalidation count. If it is unchanged after a lease gap, the node was not declared down during the gap.
     pub fn revalidations(&self) -> u64 {
         self.state.lock().checks
     }
 
-    /// Call this every [`limits::PULSE`]. Time in which this node did not run is no silence of `node`.
+    /// Call every [`limits::HEARTBEAT_INTERVAL`], so that a stall of this node does not count as silence of `node`.
     pub fn tick(&self, node: NodeNumber) {
         if let Some(peer) = self.state.lock().peers.get_mut(&node) {
             peer.turns = peer.turns.saturating_add(1);
         }
     }
 
-    /// True if the pulses of `node` are missing, and this node may report it.
+    /// Whether heartbeats from `node` are overdue and this node holds a permit to report it.
     pub fn is_overdue(&self, node: NodeNumber, now: BootTime) -> bool {
         let state = self.state.lock();
         let peer = state.peers.get(&node);
         peer.is_some_and(|peer| peer.may_report(now) && now.since(peer.heard) >= limits::MISSED * state.factor)
     }
 
-    /// True if the machine of `node` is to be probed now; the probe then counts as sent.
+    /// Whether a probe of the host of `node` is due; if so, counts it as sent.
     pub fn take_probe(&self, node: NodeNumber, now: BootTime) -> bool {
         let mut state = self.state.lock();
         let peer = state.peers.get_mut(&node);
@@ -253,7 +252,7 @@ impl HeartbeatTracker {
         state.peers.get(&node).is_some_and(|peer| peer.is_silent(now, state.factor))
     }
 
-    /// True if this node will report `node` within [`limits::FORESIGHT`], unless it hears of it meanwhile.
+    /// Whether this node will report `node` within [`limits::PREWARM_LEAD`] if it stays silent.
     pub fn is_nearly_silent(&self, node: NodeNumber, now: BootTime) -> bool {
         let (state, then) = (self.state.lock(), now.plus(limits::FORESIGHT));
         let fades = |peer: &Peer| {
@@ -264,14 +263,18 @@ impl HeartbeatTracker {
         state.peers.get(&node).is_some_and(fades)
     }
 
-    /// Reports `node` if it is silent, and counts its majority among these `voters`.
+    /// Reports `node` if it is silent and uses the same voter set.
     pub fn report_if_silent(&self, node: NodeNumber, voters: VotersHash, now: BootTime) -> bool {
         let mut state = self.state.lock();
         let factor = state.factor;
+        // The node's lease is computed over its own voter set, so a majority of another set would not prove that it has
+        // expired.
         let is_reported = |peer: &&mut Peer| peer.is_silent(now, factor) && peer.last.voters == voters;
         let Some(peer) = state.peers.get_mut(&node).filter(is_reported) else {
             return false;
         };
+        // The next heartbeat carries the new count, which forces the node to revalidate before it relies on this
+        // voter's acks.
         peer.reports = peer.reports.wrapping_add(1);
         true
     }
@@ -289,11 +292,13 @@ impl State {
         spans.sort_unstable();
         // The lease ends when the last voter of a majority can report.
         let last = spans.get(voters.len() / 2);
+        // If the other voters cannot form a majority, this node can never be reported.
         last.copied().unwrap_or(Duration::MAX)
     }
 
-    /// For how long `voter` cannot report this node.
+    /// How long `voter` cannot report this node.
     fn left_by(&self, voter: NodeNumber, now: BootTime) -> Duration {
+        // This voter's permit has expired, and the revalidation since then covers any report that it made.
         if self.checked >= self.permit_end(voter) {
             return Duration::MAX;
         }
@@ -311,6 +316,8 @@ impl Peer {
     }
 
     fn is_silent(&self, now: BootTime, factor: u32) -> bool {
+        // Elapsed time alone would blame the peer for a stall of this node, so both conditions also require probes or
+        // ticks that really ran.
         let has_vanished = now.since(self.machine_heard) >= limits::VANISHED * factor
             && self.probes >= limits::PROBES_MIN
             && self.probed.since(self.machine_heard) >= limits::LAST_PROBE;
@@ -319,13 +326,13 @@ impl Peer {
     }
 }
 
-/// True if the echo of `pulse` is worth at least half a lease at `now`.
+/// Whether the ack in `heartbeat` has at least half of its lease left at `now`.
 fn is_prompt(pulse: &Heartbeat, now: BootTime, factor: u32) -> bool {
     let is_recent = |echo| now.since(echo) < limits::ECHO_LEASE * factor / 2;
     pulse.echo.is_some_and(is_recent)
 }
 
-/// The time by which a permit for a pulse that was read at `permitted` has surely ended.
+/// The latest expiry of a permit for a heartbeat that was read at `permitted_at`.
 fn permit_end(permitted: BootTime) -> BootTime {
     permitted.plus(limits::PERMIT + limits::LEASE_MARGIN)
 }

@@ -1,9 +1,8 @@
-//! The ports between the code that decides and the code that replicates and stores.
+//! The interfaces between the state machine and the replication and storage layer.
 //!
-//! `cluster` implements [`Proposer`] and [`Rows`] and drives a [`Machine`]; it
-//! never learns what a command means. `core::state` implements [`Machine`];
-//! `actors` and `node` use [`Proposer`]. Commands, replies, keys and values are
-//! bytes here, so that neither side names the other's types.
+//! `cluster` implements [`Proposer`] and [`Rows`] and drives a [`Machine`], without interpreting commands.
+//! `strowger-engine` implements [`Machine`]; `actors` and `node` use [`Proposer`]. Commands, replies, keys and values
+//! are opaque bytes here, so neither side depends on the other's types.
 
 pub mod encoding;
 pub mod time;
@@ -15,21 +14,21 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// The feature level this program reads. It rises when `apply` changes its results, or when a command, row
-/// or peer message gets a form that older programs cannot read. Nothing of a level is written or applied
-/// before the `Raise` command has put it in force.
+/// The highest feature level that this binary supports. It is incremented when `apply` changes its results, or when a
+/// command, row or peer message gets a format that older binaries cannot read. Nothing of a level is written or applied
+/// until a committed command has activated it.
 pub const FEATURE_LEVEL: u32 = 3;
 
-/// The number of a node, as written in its certificate and its node file. 1-based.
+/// A node's 1-based number, as in its certificate and node file.
 pub type NodeNumber = u64;
 
-/// One run of a node's process: rises by one each time its daemon starts on its data.
+/// Identifies one run of a node's daemon. It is incremented at each start on the same data directory.
 pub type IncarnationNumber = u64;
 
-/// Declares the tables: the number of each, and its name as an operator reads it.
+/// Declares the tables, each with its number and display name.
 macro_rules! tables {
     ($($(#[$doc:meta])* $table:ident = $number:literal, $name:literal;)*) => {
-        /// Where a row lives. The number is part of the key on disk and never changes.
+        /// A table of rows. Its number is part of the on-disk key and never changes.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         #[repr(u8)]
         pub enum Table {
@@ -39,7 +38,7 @@ macro_rules! tables {
         impl Table {
             pub const ALL: [Self; [$($number),*].len()] = [$(Self::$table),*];
 
-            /// Its name, as an operator reads it.
+            /// The name shown to operators.
             pub fn name(self) -> &'static str {
                 match self {
                     $(Self::$table => $name,)*
@@ -50,7 +49,7 @@ macro_rules! tables {
 }
 
 tables! {
-    /// Single values of the contact-centre state: clock, feature level, mint, nonce key.
+    /// Singleton values of the contact-centre state, such as the clock and feature level.
     Meta = 1, "meta";
     /// Nodes, by number.
     Node = 2, "node";
@@ -68,15 +67,15 @@ tables! {
     Queue = 8, "queue";
     /// Deadlines, by due time.
     Timer = 9, "timer";
-    /// Replies kept per proposer so that a retried request is answered, not repeated.
+    /// Cached replies by proposer, which deduplicate retried requests.
     Reply = 10, "reply";
-    /// Events of the last hours, by log index and position.
+    /// Recent events, by log index and position.
     Event = 11, "event";
-    /// Figures, by tenant, kind and name.
+    /// Statistics, by tenant, kind and name.
     Figure = 12, "figure";
     /// Blob directory, by content hash.
     Blob = 13, "blob";
-    /// Sealed secrets, by tenant and name.
+    /// Encrypted secrets, by tenant and name.
     Secret = 14, "secret";
     /// Trunks, by tenant and name.
     Trunk = 15, "trunk";
@@ -98,25 +97,25 @@ tables! {
     Account = 19, "account";
     /// The parts of concatenated inbound SMS.
     SmsParts = 23, "sms_parts";
-    /// How extensions use the trunks, by tenant and extension.
+    /// Trunk usage, by tenant and extension.
     Usage = 31, "usage";
-    /// Spending on calls outside, by tenant and who pays.
+    /// Outbound call spending, by tenant and payer.
     Spending = 37, "spending";
-    /// Bills of legs over trunks, by leg id.
+    /// Charges of trunk legs, by leg id.
     Bill = 38, "bill";
-    /// Sources that are held back, by address and account.
+    /// Banned sources, by address and account.
     Ban = 39, "ban";
-    /// Callers who gave up and were not reached since, by the first call in which they did.
+    /// Abandoned callers who have not been reached since, by their first abandoned call.
     Unreached = 36, "unreached";
     /// Orphaned legs, by leg id.
     Leftover = 24, "leftover";
-    /// Phones that fail, by tenant and name.
+    /// Unreachable phones, by tenant and name.
     Failing = 25, "failing";
-    /// Received faxes that wait to be e-mailed.
+    /// Received faxes awaiting e-mail delivery.
     FaxMail = 27, "fax_mail";
-    /// Places kept for callers who left, by tenant, queue and number.
+    /// Saved queue positions of callers who hung up, by tenant, queue and number.
     Place = 28, "place";
-    /// Callbacks, by the id of the call in which each was asked for.
+    /// Callbacks, by the id of the requesting call.
     Callback = 29, "callback";
     /// Opening hours, by tenant and name.
     Hours = 30, "hours";
@@ -124,23 +123,23 @@ tables! {
     Token = 40, "token";
     /// Users, by name.
     User = 21, "user";
-    /// Phones that get their settings from the exchange, by hardware address.
+    /// Provisioned phones, by MAC address.
     Phone = 41, "phone";
-    /// Where extensions forward their calls, by tenant and extension.
+    /// Call forwarding settings, by tenant and extension.
     Forwarding = 46, "forwarding";
-    /// Phones that are told what an extension does, by tenant, extension and tag.
+    /// SIP subscriptions, by tenant, extension and tag.
     Subscription = 50, "subscription";
-    /// Campaigns at work, by tenant and name.
+    /// Campaign runtime state, by tenant and name.
     Campaign = 51, "campaign";
     /// Lead lists of campaigns.
     LeadList = 45, "lead_list";
-    /// Messages in mailboxes, by tenant, mailbox and id.
+    /// Voicemail messages, by tenant, mailbox and id.
     Message = 57, "message";
-    /// Open and overdue cases, by tenant and kind.
+    /// Counts of open and overdue cases, by tenant and kind.
     CaseSum = 58, "case_sum";
-    /// How far the duties have come that one node carries out for all, by tenant and duty.
+    /// Cursors of cluster-wide jobs, by tenant and job.
     Progress = 62, "progress";
-    /// People who are being erased, by the id of the erasure, until no node has anything of them any more.
+    /// Erasures in progress, by id, until every node has purged the data subject.
     Erasure = 59, "erasure";
     /// Acknowledgements of alarms, by code.
     Acknowledgement = 55, "acknowledgement";
@@ -162,14 +161,14 @@ tables! {
     Customer = 66, "customer";
     /// Records by tenant, kind and id.
     Record = 67, "record";
-    /// Records by tenant, customer and kind, newest first, and leads by the agent who goes on with them: empty rows, the
-    /// id ends the key.
+    /// Index of records by tenant, customer and kind, newest first, and of leads by assigned agent. Rows are empty; the
+    /// key ends with the id.
     RecordByCustomer = 68, "record_by_customer";
-    /// Customers by tenant and number: empty rows, the id ends the key.
+    /// Index of customers by tenant and number. Rows are empty; the key ends with the id.
     CustomerByNumber = 70, "customer_by_number";
-    /// Customers by tenant and name in small letters: empty rows, the id ends the key.
+    /// Index of customers by tenant and lowercase name. Rows are empty; the key ends with the id.
     CustomerByName = 71, "customer_by_name";
-    /// Contacts of customers, by tenant, customer and time, newest first.
+    /// Customer interactions, by tenant, customer and time, newest first.
     Interaction = 72, "interaction";
     /// Closed conversations, newest first.
     ClosedConversation = 120, "closed_conversation";
@@ -181,59 +180,61 @@ tables! {
     ConversationDraft = 123, "conversation_draft";
     /// Attachments, by id.
     Attachment = 124, "attachment";
-    /// Their content, by id and offset.
+    /// Attachment content, by id and offset.
     AttachmentChunk = 125, "attachment_chunk";
-    /// Imports of customers and the lines they refused, by tenant, import and line.
+    /// Customer imports and their rejected lines, by tenant, import and line.
     CustomerImport = 73, "customer_import";
-    /// Former versions of customers and records, by tenant, thing and number, newest first.
+    /// Previous versions of customers and records, by tenant, entity and version, newest first.
     History = 74, "history";
-    /// The same by their end: empty rows, the key in `History` ends the key.
+    /// Index of `History` by the end time of each version. Rows are empty; the key ends with the `History` key.
     HistoryByAge = 75, "history_by_age";
-    /// Customers who were merged into others, by tenant and former id; and the way back from those others.
+    /// Merged customers, by tenant and former id, and the reverse mapping.
     Merged = 76, "merged";
-    /// How often agents have opened the usual questions, by tenant and question.
+    /// FAQ view counts, by tenant and question.
     Faq = 77, "faq";
-    /// Calls that are still to be written to a company's own system, by tenant, system and a number that rises.
+    /// The write-back outbox of calls for external CRMs, by tenant, CRM and sequence number.
     Owed = 79, "owed";
-    /// Figures by quarters of an hour: tenant, kind, name, beginning of the quarter.
+    /// Statistics in 15-minute intervals, by tenant, kind, name and interval start.
     Interval = 80, "interval";
-    /// Calls by their outcome, by the same quarters of an hour: tenant, kind, name, beginning of the quarter.
+    /// Outcome counts in 15-minute intervals, by tenant, kind, name and interval start.
     IntervalOutcome = 81, "interval_outcome";
-    /// The last answers that callers got in queues, by period and caller.
+    /// Each caller's last answered queue call, by period and caller.
     Contact = 85, "contact";
-    /// Monthly statements as client companies got them: tenant, client, beginning of the month.
+    /// Issued monthly statements, by tenant, client and month.
     Statement = 87, "statement";
     /// Quality reviews, newest first.
     Review = 144, "review";
-    /// Reviews by contact, agent and state: empty rows, the id ends the key.
+    /// Index of reviews by contact, agent and state. Rows are empty; the key ends with the id.
     ReviewIndex = 145, "review_index";
     /// Quality scores, by the time of scoring.
     QualityScore = 146, "quality_score";
-    /// Recent draws, by tenant, sampling rule and agent.
+    /// Recent samples, by tenant, sampling rule and agent.
     SamplingQuota = 147, "sampling_quota";
     /// Cases, by tenant and id.
     Case = 89, "case";
-    /// Why callers were offered to which agents, by call and leg.
+    /// Routing explanations, by call and leg.
     Explanation = 90, "explanation";
-    /// Cases by customer, owner, kind and other things: empty rows, a time and the id end the key.
+    /// Indexes of cases by customer, owner, kind and other attributes. Rows are empty; the key ends with a time and the
+    /// id.
     CaseIndex = 91, "case_index";
-    /// How many customers have which standing, by tenant and client company; and how far all were sorted anew.
+    /// Segmentation counts by tenant and client, and the progress of re-segmentation.
     Standing = 92, "standing";
-    /// Customers by tenant and segment: empty rows, the id ends the key.
+    /// Index of customers by tenant and segment. Rows are empty; the key ends with the id.
     CustomerBySegment = 93, "customer_by_segment";
-    /// Calls that agents make for campaigns, by tenant and id.
+    /// Campaign tasks, by tenant and id.
     Task = 94, "task";
-    /// The same by campaign, agent, number, customer, case and end: the id ends the key.
+    /// Indexes of tasks by campaign, agent, number, customer, case and end time. The key ends with the id.
     TaskIndex = 95, "task_index";
-    /// Numbers that nobody may dial for campaigns, by tenant and number.
+    /// The do-not-call (DNC) list, by tenant and number.
     OptOut = 96, "opt_out";
-    /// The audit trail: commands of people and programs, in the order of the log.
+    /// The audit trail: commands of users and API clients, in log order.
     Audit = 100, "audit";
-    /// Recordings of calls, and of messages and greetings in mailboxes, by id.
+    /// Call recordings, voicemail messages and greetings, by id.
     Recording = 110, "recording";
-    /// Erasures that all nodes have confirmed, by tenant and id. They know a person again only in an old backup.
+    /// Erasures that all nodes have confirmed, by tenant and id. They serve to recognise an erased person in an old
+    /// backup.
     Erased = 112, "erased";
-    /// Archive objects that are still to be deleted, by name.
+    /// Archive objects pending deletion, by name.
     Tombstone = 113, "tombstone";
     /// Transcripts, by recording.
     Transcript = 150, "transcript";
@@ -257,7 +258,7 @@ tables! {
     Job = 160, "job";
     /// API requests with an idempotency key, oldest first.
     Idempotency = 202, "idempotency";
-    /// Their ids, by key and by author.
+    /// Index of those requests, by key and by author.
     IdempotencyIndex = 203, "idempotency_index";
 }
 
@@ -275,7 +276,7 @@ impl Table {
 /// One stored row: key and value.
 pub type Row = (Vec<u8>, Vec<u8>);
 
-/// Reading committed rows. Cheap to clone behind an `Arc`, usable from any thread.
+/// Read access to committed rows. Cheap to clone behind an `Arc`, and usable from any thread.
 pub trait RowsRead {
     fn get(&self, table: Table, key: &[u8]) -> Option<Vec<u8>>;
 
@@ -283,8 +284,8 @@ pub trait RowsRead {
     /// in key order, at most `limit`.
     fn scan(&self, table: Table, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row>;
 
-    /// A number that rises after each change of [`Table::Secret`] on this node, so that a reader can keep the
-    /// secrets it has opened until then. `None` if these rows do not count their changes.
+    /// A counter that increases with each change to [`Table::Secret`] on this node, so that readers can cache decrypted
+    /// secrets. `None` if this store does not track changes.
     fn secrets_version(&self) -> Option<u64> {
         None
     }
@@ -310,20 +311,21 @@ impl Rows for NoRows {
     fn delete(&mut self, _: Table, _: &[u8]) {}
 }
 
-/// The rows as `apply` sees them: committed rows under the writes of this batch.
+/// The rows as `apply` sees them: committed rows, overlaid with the writes of this batch.
 pub trait Rows: RowsRead {
     fn put(&mut self, table: Table, key: &[u8], value: Vec<u8>);
 
-    /// The same for a key that has no row. If it is removed again soon, the disk need not see it at all.
+    /// Like [`Rows::put`], for a key that is known to be absent. If the row is deleted soon afterwards, it need not
+    /// reach the disk.
     fn put_new(&mut self, table: Table, key: &[u8], value: Vec<u8>) {
         self.put(table, key, value);
     }
 
-    /// Removes `key`; nothing happens when it is absent.
+    /// Removes `key`, if present.
     fn delete(&mut self, table: Table, key: &[u8]);
 
-    /// Notes that whatever the row at `key` has ever said is to leave the disk of this node, since it was about
-    /// somebody who is erased. The row itself stays as it is. The note belongs to the node, not to the rows.
+    /// Schedules all past values of `key` to be wiped from this node's disk, because they concern an erased person. The
+    /// row itself is unchanged. The request is node-local, not replicated.
     fn wipe_later(&mut self, table: Table, key: &[u8]) {
         let _ = (table, key);
     }
@@ -331,7 +333,7 @@ pub trait Rows: RowsRead {
     /// Marks the start of an entry, for [`Rows::rollback`].
     fn savepoint(&mut self) {}
 
-    /// Discards the writes since the last savepoint. False if these rows cannot, which makes a panic in `apply` fatal.
+    /// Discards the writes since the last savepoint. False if unsupported, which makes a panic in `apply` fatal.
     fn rollback(&mut self) -> bool {
         false
     }
@@ -342,8 +344,8 @@ pub trait Rows: RowsRead {
 pub struct EntryMeta {
     /// Raft log index of the entry.
     pub index: u64,
-    /// The leader's log clock when it appended the entry, in ms; see [`time::LogTime`].
-    /// It may fall slightly between leaders, which `apply` ignores.
+    /// The leader's log clock when it appended the entry, in ms; see [`time::LogTime`]. It may step back slightly on a
+    /// leader change, which `apply` ignores.
     pub stamp_ms: u64,
 }
 
@@ -352,14 +354,14 @@ pub struct EntryMeta {
 pub struct RequestId {
     pub node: NodeNumber,
     pub incarnation: IncarnationNumber,
-    /// Rises by one with each request of that incarnation, from 1.
+    /// Counts the requests of that incarnation, from 1.
     pub sequence: u64,
 }
 
-/// One command as it stands in a log entry.
+/// One command in a log entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proposal {
-    /// The id of the request; for a repeated one, the machine returns the reply it has kept.
+    /// For a repeated id, the machine returns the cached reply.
     pub request: RequestId,
     #[serde(with = "crate::encoding::bytes")]
     pub command: Vec<u8>,
@@ -370,9 +372,9 @@ pub struct Proposal {
 /// One instance per group, called from one thread. Entries arrive in log order, each exactly once
 /// per run of the process.
 pub trait Machine: Send + 'static {
-    /// Returns the feature level that the rows, or the proposals of the next entry, need, if this
-    /// program does not read it. Then nothing may be applied. Called before each entry, and with no
-    /// proposals after each [`Machine::restore`].
+    /// Returns the feature level that the rows or the next entry's proposals require, if this binary does not support
+    /// it. In that case nothing may be applied. Called before each entry, and with an empty batch after each
+    /// [`Machine::restore`].
     fn unsupported_level(&self, batch: &[Proposal]) -> Option<u32> {
         let _ = batch;
         None
@@ -383,20 +385,18 @@ pub trait Machine: Send + 'static {
     /// arguments.
     fn apply(&mut self, rows: &mut dyn Rows, meta: EntryMeta, batch: &[Proposal]) -> Vec<Vec<u8>>;
 
-    /// True if readers beside the machine do not need the latest rows of this table. Entries that change
-    /// only such tables may be written later, together with others; after a crash they are applied again.
+    /// True if readers outside the machine do not need the latest rows of this table. Writes of entries that change
+    /// only such tables may be deferred and batched; after a crash, those entries are replayed.
     fn is_private(&self, table: Table) -> bool {
         let _ = table;
         false
     }
 
-    /// Forgets everything held in memory and loads the contact-centre state from `rows`. Called at
-    /// start and after a snapshot has been installed.
+    /// Discards the in-memory state and reloads it from `rows`. Called at startup and after installing a snapshot.
     fn restore(&mut self, rows: &dyn RowsRead);
 
-    /// Called after the rows of the entries up to `index` have been written:
-    /// readers of rows now see them, except in private tables, so wake-ups may go out.
-    /// Never called inside a batch.
+    /// Called once the rows of all entries up to `index` are written and, except in private tables, visible to readers,
+    /// so that wake-ups can be sent. Never called within a batch.
     fn on_published(&mut self, index: u64);
 
     /// The time of the last applied entry.
@@ -410,47 +410,44 @@ pub trait Machine: Send + 'static {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// Committed and applied; the machine's encoded reply (which may itself say
-    /// that the command was refused).
+    /// Committed and applied. Holds the machine's encoded reply, which may be a rejection.
     Committed(Vec<u8>),
-    /// No quorum was reachable before the deadline and the command surely was not
-    /// appended; it may be proposed anew.
+    /// No quorum was reachable before the deadline. The command was definitely not appended, so it may be proposed
+    /// again.
     NoQuorum,
-    /// The deadline passed with the command under way. Proposing the same
-    /// [`RequestId`] again is safe and tells what happened.
+    /// The deadline passed with the command in flight. Retrying with the same [`RequestId`] is safe, and returns the
+    /// result.
     Unknown(RequestId),
 }
 
-/// A future that is boxed so that [`Proposer`] can be a trait object.
+/// Boxed, so that [`Proposer`] can be a trait object.
 pub type ProposeFuture<'a> = Pin<Box<dyn Future<Output = Outcome> + Send + 'a>>;
 
-/// Proposing commands, from any node: forwarded to the leader when necessary.
+/// Proposes commands from any node, forwarding them to the leader if necessary.
 ///
-/// An implementation retries inside the deadline over leader changes with one
-/// request id, so callers see [`Outcome::Unknown`] only when the deadline is over.
+/// Implementations retry across leader changes under one request id, so callers see [`Outcome::Unknown`] only after the
+/// deadline.
 pub trait Proposer: Send + Sync + 'static {
     /// Proposes one encoded command. Resolves when it is applied here or on the
     /// leader, or when `deadline` has passed.
     fn propose(&self, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_>;
 
-    /// Like [`Proposer::propose`], for a command whose commit may come some milliseconds later
-    /// without harm. While there is much to do it waits for another command, and shares its entry.
+    /// Like [`Proposer::propose`], for a command that tolerates a few milliseconds of delay. Under load, it waits to
+    /// share a log entry with another command.
     fn propose_deferred(&self, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
         self.propose(command, deadline)
     }
 
-    /// Like [`Proposer::propose`], for a command of the leader until whose commit calls are silent.
-    /// While there is much to do, it does not wait for others with which it could share an entry. If
-    /// this node does not lead any more, the outcome is [`Outcome::NoQuorum`], even if another one
-    /// does.
+    /// Like [`Proposer::propose`], for a leader's command that must commit before calls have audio again. It bypasses
+    /// batching under load. If this node is no longer the leader, the outcome is [`Outcome::NoQuorum`], even if there
+    /// is a new leader.
     fn propose_urgent(&self, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_> {
         self.propose(command, deadline)
     }
 
-    /// Proposes one encoded command under the id of an earlier [`Outcome::Unknown`]. Of several
-    /// commands under one id only the first to be committed counts, and all are answered with its
-    /// reply. The outcome is never [`Outcome::NoQuorum`], since the earlier one may have been
-    /// appended.
+    /// Proposes one encoded command under the id of an earlier [`Outcome::Unknown`]. Only the first command committed
+    /// under an id takes effect, and all get its reply. The outcome is never [`Outcome::NoQuorum`], since the earlier
+    /// attempt may have been appended.
     fn retry_proposal(&self, request: RequestId, command: Vec<u8>, deadline: Duration) -> ProposeFuture<'_>;
 }
 

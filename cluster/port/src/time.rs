@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The longest gap that passes for an outage, in ms. Five days cover Easter.
+/// The longest gap that is accepted as downtime, in ms. Five days cover the Easter holidays.
 pub const OUTAGE_MS_MAX: u64 = 5 * 86_400_000;
 
 /// The time of the last applied entry.
@@ -24,13 +24,13 @@ pub struct ClockStep {
     pub cause: StepCause,
 }
 
-/// The circumstances of a [`ClockStep`].
+/// Why the clock was stepped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum StepCause {
-    /// The cluster has just started, so nobody measured the time since its last entry.
+    /// The cluster has just started, so the time since its last entry is unmeasured.
     Start,
     /// It has been running on a date that no majority had confirmed.
     LateMajority,
-    /// Most clocks left a confirmed date.
+    /// A majority of clocks jumped away from a confirmed date.
     Jump,
 }

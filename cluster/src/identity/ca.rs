@@ -19,7 +19,7 @@ pub struct Ca {
 }
 
 impl Ca {
-    /// The end of its validity, in ms since 1970; `None` if it never expires.
+    /// Expiry in ms since 1970; `None` if it never expires.
     pub fn expires_ms(&self) -> Option<u64> {
         certificate::expires_ms(&self.certificate)
     }
@@ -66,7 +66,7 @@ impl CaSet {
         Self { version: 0, active, next: None, previous: None, admin_keys: Vec::new() }
     }
 
-    /// All of them, the active one first.
+    /// All trusted CAs, the active one first.
     pub fn trusted(&self) -> impl Iterator<Item = &Ca> {
         std::iter::once(&self.active).chain(&self.next).chain(&self.previous)
     }
@@ -88,6 +88,7 @@ impl Identity {
                 }
                 let next = certificate::generate_ca(self.cluster, &self.name, set.version, now_ms, days);
                 set.next = Some(next.map_err(|error| CaError::Failed(error.to_string()))?);
+                // Keep the key of the current admin token, so that the token stays valid until its next renewal.
                 set.admin_keys = set.admin_key(admin_renewals).into_iter().collect();
                 set.admin_keys.push((admin_renewals + 1, rand::random()));
             }

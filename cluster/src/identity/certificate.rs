@@ -1,4 +1,4 @@
-//! Making and reading certificates (X.509, RFC 5280).
+//! Generates and parses X.509 certificates (RFC 5280).
 
 use std::net::Ipv4Addr;
 use std::ops::Range;
@@ -18,8 +18,8 @@ use crate::error::IdentityError;
 
 const SUFFIX: &str = "strowger";
 
-/// The validity of a certificate without an end, in seconds since 1970: to the last second of the
-/// year 9999, as RFC 5280 §4.1.2.5 has it. It holds for every clock.
+/// The validity period of a certificate that never expires, in seconds since 1970: until the last second of the year
+/// 9999, per RFC 5280 §4.1.2.5. It is valid at any clock setting.
 pub const ENDLESS: Range<u64> = 0..253_402_300_799;
 
 /// The name in the certificate of `node` in `cluster`.
@@ -45,7 +45,7 @@ fn parse_name(name: &str) -> Option<(NodeNumber, ClusterId)> {
     (parts.next() == Some(SUFFIX) && parts.next().is_none()).then_some((node, ClusterId(cluster)))
 }
 
-/// The hash with which a join token pins the authority.
+/// The hash with which a join token pins the CA.
 pub fn fingerprint(bytes: &[u8]) -> [u8; 32] {
     *blake3::hash(bytes).as_bytes()
 }
@@ -55,13 +55,13 @@ fn failed(error: rcgen::Error) -> IdentityError {
 }
 
 fn set_validity(params: &mut CertificateParams, valid: &Range<u64>) {
-    // No date is later, whatever the machine's clock says.
+    // Clamp to the latest encodable date, in case the system clock is wrong.
     let date = |seconds: u64| rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(seconds.min(ENDLESS.end));
     params.not_before = date(valid.start);
     params.not_after = date(valid.end);
 }
 
-/// The end of a certificate (DER) in ms since 1970; `None` if it has none.
+/// The expiry of a certificate (DER) in ms since 1970; `None` if it never expires.
 pub fn expires_ms(certificate: &[u8]) -> Option<u64> {
     let (_, certificate) = X509Certificate::from_der(certificate).ok()?;
     let end = u64::try_from(certificate.validity().not_after.timestamp()).ok()?;
@@ -82,7 +82,7 @@ pub fn generate_ca(cluster: ClusterId, name: &str, version: u64, now_ms: u64, da
     Ok(Ca { certificate: certificate.der().to_vec(), key: key.serialize_der() })
 }
 
-/// A key that a node makes for itself; it never leaves the node.
+/// A node's private key, which is generated locally and never leaves the node.
 pub struct NodeKey(KeyPair);
 
 impl NodeKey {
@@ -90,7 +90,7 @@ impl NodeKey {
         KeyPair::generate().map(Self).map_err(failed)
     }
 
-    /// A signing request (DER). The signer ignores the name in it and chooses another.
+    /// A CSR (DER). The signer ignores the name in it.
     pub fn csr(&self, cluster: ClusterId) -> Result<Vec<u8>, IdentityError> {
         let params = CertificateParams::new(vec![name_of(0, cluster)]).map_err(failed)?;
         Ok(params.serialize_request(&self.0).map_err(failed)?.der().to_vec())
@@ -102,27 +102,27 @@ impl NodeKey {
     }
 }
 
-/// The form in which a certificate names IPv4 addresses.
+/// How a certificate's SAN lists IPv4 addresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SanFormat {
-    /// As addresses (RFC 5280 §4.2.1.6).
+    /// As `iPAddress` entries (RFC 5280 §4.2.1.6).
     Usual,
-    /// The same, and once more as if they were host names. Some phones compare the address of their server
-    /// with nothing else: those with Mbed TLS before 3.5, such as linphone.
+    /// Also as `dNSName` entries. Some phones match the server address only against those: the ones with Mbed TLS
+    /// before 3.5, such as linphone.
     AlsoAsNames,
 }
 
-/// IPv4 addresses as host names. By the standards no certificate has such names (RFC 9525), and other clients pass
-/// over them. But some, such as Firefox, end their search at the first name that cannot be one. So these come last,
-/// behind all that anybody may look for. More programs refuse colons, so that IPv6 addresses are left out.
+/// IPv4 addresses as `dNSName` entries. These are non-standard (RFC 9525), and most clients ignore them. But some, such
+/// as Firefox, stop matching at the first invalid name, so these must come last. IPv6 addresses are omitted, because
+/// more clients reject colons.
 fn as_names(addresses: &[String]) -> Result<Vec<SanType>, rcgen::Error> {
     let addresses = addresses.iter();
     let addresses = addresses.filter(|address| address.parse::<Ipv4Addr>().is_ok());
     addresses.map(|address| Ok(SanType::DnsName(address.as_str().try_into()?))).collect()
 }
 
-/// Signs `request` (DER) for `node`, whose clients may also use these addresses and host names. Only
-/// the public key is taken from the request. The validity is in seconds since 1970.
+/// Signs `csr` (DER) for `node`, with `names` as additional addresses and host names. Only the public key is taken from
+/// the CSR. `validity` is in seconds since 1970.
 pub fn sign(
     ca: &Ca,
     cluster: ClusterId,
@@ -147,6 +147,7 @@ pub fn sign(
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     // RFC 5280 §4.2.1.1 requires it, and Python 3.13 enforces that.
     params.use_authority_key_identifier_extension = true;
+    // Replace everything that the CSR requested, so that a joining node cannot choose its own name or extensions.
     request.params = params;
     let key = KeyPair::try_from(&PrivatePkcs8KeyDer::from(ca.key.clone())).map_err(failed)?;
     let authority = CertificateDer::from(ca.certificate.clone());

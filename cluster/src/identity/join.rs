@@ -1,4 +1,4 @@
-//! The newcomer's side of joining: one request over a connection that is pinned to the authority.
+//! The client side of a join: one request over a connection that is pinned to the cluster CA.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
@@ -18,20 +18,19 @@ use crate::transport::{resolve, tls, wire};
 
 #[derive(Serialize, Deserialize)]
 pub struct BootstrapRequest {
-    /// Secret of its join token.
+    /// The join token's secret.
     pub secret: [u8; 32],
-    /// Signing request for its new key, DER.
+    /// The CSR for the node's new key, DER.
     pub request: Vec<u8>,
-    /// The address at which other nodes will dial it.
+    /// The address that the node advertises.
     pub address: String,
-    /// The number it wants; `None` leaves the choice to the token.
+    /// The requested node number; `None` leaves the choice to the token.
     pub node: Option<NodeNumber>,
 }
 
 #[derive(Serialize, Deserialize)]
 pub enum BootstrapReply {
     Admitted(Box<JoinGrant>),
-    /// The token is not known.
     Wrong,
     Used,
     Expired,
@@ -42,7 +41,7 @@ pub enum BootstrapReply {
     Refused(String),
 }
 
-/// Everything a newcomer needs to be a member.
+/// The credentials and member list for an admitted node.
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "Welcome")]
 pub struct JoinGrant {
@@ -55,7 +54,7 @@ pub struct JoinGrant {
     /// Its key, from which the cluster's other keys derive.
     pub authority_key: Vec<u8>,
     pub members: Vec<(NodeNumber, String)>,
-    /// The time by the member that answers, ms since 1970; 0 from a program that does not tell.
+    /// The responding member's time, in ms since 1970; 0 from a version that does not send it.
     #[serde(default, skip_serializing_if = "strowger_port::encoding::is_default")]
     pub now_ms: u64,
     /// The current CAs, if the founding one has been rotated.
@@ -70,18 +69,16 @@ pub struct JoinedNode {
     pub clock_offset_ms: i64,
 }
 
-/// Joins the cluster of `token` with the node number that the token gives; see [`join_as`].
-///
-/// [`JoinError`]: each reason has its own variant.
+/// Joins the cluster of `token` with the node number that the token assigns; see [`join_as`].
 pub fn join(data_dir: &Path, token: &str, address: SocketAddr) -> Result<Identity, JoinError> {
     join_as(data_dir, token, None, address).map(|joined| joined.identity)
 }
 
-/// Joins the cluster of `token` as node `node`, and writes the identity under `data_dir`. Other
-/// nodes will dial this one at `address`. Blocks; needs no runtime.
+/// Joins the cluster of `token` as node `node`, advertising `address`, and writes the identity under `data_dir`.
+/// Blocks; needs no runtime.
 ///
 /// # Errors
-/// [`JoinError`]: each reason has its own variant. The token can be used again afterwards.
+/// [`JoinError`]. The token can be used again afterwards.
 pub fn join_as(
     data_dir: &Path,
     token: &str,
@@ -92,6 +89,7 @@ pub fn join_as(
     if super::file(data_dir).exists() {
         return Err(IdentityError::Exists(data_dir.to_owned()).into());
     }
+    // The caller may be inside a runtime, where `block_on` would panic.
     let asked = std::thread::scope(|scope| scope.spawn(|| ask_members(&token, node, address)).join());
     let (key, welcome) = asked.map_err(|_| JoinError::Refused("the join thread failed".to_owned()))??;
     let clock_offset_ms = match welcome.now_ms {
@@ -114,8 +112,8 @@ pub fn join_as(
     Ok(JoinedNode { identity, clock_offset_ms })
 }
 
-/// Asks one member after another until one answers. All requests use the same key, so that a lost
-/// answer does not use up the token.
+/// Tries each member in turn until one responds. All requests use the same key, so that a lost response does not
+/// consume the token.
 fn ask_members(
     token: &JoinToken,
     node: Option<NodeNumber>,
@@ -134,6 +132,7 @@ fn ask_members(
         for (node, member) in &token.members {
             match ask_member(token, *node, member, &body).await {
                 Ok(reply) => match outcome(reply, token) {
+                    // This member may be partitioned while another has a quorum. Any other refusal is final.
                     Err(JoinError::NoQuorum) => last = JoinError::NoQuorum,
                     Err(error) => return Err(error),
                     Ok(welcome) => return Ok((key, welcome)),
@@ -158,7 +157,7 @@ fn outcome(reply: BootstrapReply, token: &JoinToken) -> Result<JoinGrant, JoinEr
             }
             Ok(*welcome)
         }
-        // The cluster forgets a token a day after it has expired.
+        // The cluster deletes a token a day after it expires.
         BootstrapReply::Wrong if wall_clock_ms() >= token.expires_ms => Err(JoinError::Expired),
         BootstrapReply::Wrong => Err(JoinError::Wrong),
         BootstrapReply::Used => Err(JoinError::Used),
@@ -210,9 +209,9 @@ async fn ask_member(
     reply.unwrap_or_else(|_| Err(unreachable("timed out".to_owned())))
 }
 
-/// Turns a failed handshake into a reason. If it failed because of certificates, the host belongs
-/// to another cluster.
+/// Maps a handshake failure to a join error. A certificate failure means that the host belongs to another cluster.
 fn refusal(address: &str, error: &ConnectionError) -> JoinError {
+    // These QUIC error codes carry a TLS alert (RFC 9001 §4.8).
     const CRYPTO: std::ops::Range<u64> = 0x100..0x200;
     let address = address.to_owned();
     match error {
@@ -224,8 +223,8 @@ fn refusal(address: &str, error: &ConnectionError) -> JoinError {
 }
 
 impl Identity {
-    /// A token for one newcomer, and the hash of its secret. The cluster accepts the token once
-    /// that hash is committed.
+    /// Issues a join token and returns it with the hash of its secret. The cluster accepts the token once that hash is
+    /// committed.
     pub(crate) fn issue_token(&self, members: Vec<(NodeNumber, String)>, expires_ms: u64) -> (JoinToken, [u8; 32]) {
         // Pinning a staged CA lets the token outlive the rotation.
         let cas = self.cas();
@@ -241,7 +240,7 @@ impl Identity {
         (token, hash)
     }
 
-    /// The reply to a newcomer that was admitted with the number `node`.
+    /// The grant for a node that was admitted with the number `node`.
     pub(crate) fn grant_join(
         &self,
         node: NodeNumber,

@@ -21,7 +21,7 @@ impl Keyring {
         Arc::clone(&self.0.borrow().1)
     }
 
-    /// Rises whenever the node's certificates must be reissued. Read it before [`Self::identity`].
+    /// Increases whenever the node's certificates must be reissued. Read it before [`Self::identity`].
     pub fn generation(&self) -> u64 {
         self.0.borrow().0
     }
@@ -33,7 +33,7 @@ impl Keyring {
         let _ = changes.wait_for(|(current, _)| *current > generation).await;
     }
 
-    /// The key of the admin token after so many renewals; `None` for a token that predates all CA rotations.
+    /// The admin token key after `renewals` renewals; `None` for a token that predates all CA rotations.
     pub fn admin_key(&self, renewals: u64) -> Option<[u8; 32]> {
         let identity = self.identity();
         identity.rotated.as_ref()?.admin_key(renewals).map(|(_, key)| key)

@@ -1,14 +1,13 @@
-//! The identity of a node: its number, its cluster, its certificate and the cluster's authority.
+//! A node's identity: its number, its cluster, its certificate and the cluster CA.
 //!
-//! Files under `<data>/identity`, readable by the owner only. Written by [`init`] (first node) or
-//! [`join`] (the others), and replaced at each step of a CA rotation. Every member holds the CA key,
-//! so any of them can admit a newcomer. Certificates name node and cluster as
-//! `n<node>.<cluster>.strowger`; both are checked on every connection.
+//! It is stored under `<data>/identity`, readable only by the owner. [`init`] (first node) or [`join`] (other nodes)
+//! writes it, and each step of a CA rotation replaces it. Every member holds the CA key, so any of them can admit a new
+//! node. Certificates identify node and cluster as `n<node>.<cluster>.strowger`; both are verified on every connection.
 //!
-//! Between members, certificates have no end: no date and no wrong clock can cut off a node. An end
-//! would protect nothing, because the authority's key lies beside that of the node. Membership ends
-//! when the node is removed. Clients of the HTTP interface expect an end, so that has certificates
-//! of its own ([`Identity::issue_server_certificate`]).
+//! Certificates between members never expire, so that neither a date nor a wrong clock can disconnect a node. Expiry
+//! would protect nothing, because the CA key is stored with the node key. Membership ends when the node is removed.
+//! HTTP API clients expect an expiry date, so the API has separate certificates
+//! ([`Identity::issue_server_certificate`]).
 
 mod ca;
 mod certificate;
@@ -35,7 +34,7 @@ pub use join::{JoinedNode, join, join_as};
 pub use keyring::Keyring;
 pub use token::JoinToken;
 
-/// Names a cluster for all time; [`init`] makes it at random.
+/// A cluster's permanent ID, generated randomly by [`init`].
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ClusterId(pub [u8; 16]);
 
@@ -54,7 +53,7 @@ impl fmt::Debug for ClusterId {
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Identity {
     pub cluster: ClusterId,
-    /// The cluster's name, for people.
+    /// The cluster's display name.
     pub name: String,
     pub node: NodeNumber,
     pub founder: bool,
@@ -97,7 +96,7 @@ impl Identity {
         }
     }
 
-    /// Writes the identity under `data_dir` and syncs it. Refuses to replace an existing one.
+    /// Writes the identity under `data_dir` and syncs it. Fails if one exists.
     pub(crate) fn store(&self, data_dir: &Path) -> Result<(), IdentityError> {
         if file(data_dir).exists() {
             return Err(IdentityError::Exists(data_dir.to_owned()));
@@ -121,6 +120,7 @@ impl Identity {
         let mut out = options.open(&draft).map_err(at)?;
         out.write_all(&bytes).and_then(|()| out.sync_all()).map_err(at)?;
         fs::rename(&draft, &path).map_err(at)?;
+        // The rename is durable only once the directory is synced.
         fs::File::open(dir).and_then(|dir| dir.sync_all()).map_err(at)
     }
 }
@@ -129,8 +129,8 @@ fn file(data_dir: &Path) -> PathBuf {
     data_dir.join(FILE).join("node.identity")
 }
 
-/// How many incarnations the node in `data_dir` has had, according to a file beside its identity.
-/// If the store knows of fewer, it is an old copy or was lost.
+/// The incarnation count of the node in `data_dir`, from a file next to its identity. A store with a lower count is a
+/// stale copy or was lost.
 pub(crate) fn incarnations(data_dir: &Path) -> Result<u64, IdentityError> {
     let path = data_dir.join(FILE).join(INCARNATIONS);
     match fs::read_to_string(&path) {
@@ -140,7 +140,7 @@ pub(crate) fn incarnations(data_dir: &Path) -> Result<u64, IdentityError> {
     }
 }
 
-/// Writes down that an incarnation has begun, and syncs it.
+/// Durably records the start of an incarnation.
 pub(crate) fn record_incarnation(data_dir: &Path, incarnation: u64) -> Result<(), IdentityError> {
     let dir = data_dir.join(FILE);
     let path = dir.join(INCARNATIONS);
@@ -155,11 +155,11 @@ pub(crate) fn record_incarnation(data_dir: &Path, incarnation: u64) -> Result<()
     written().map_err(|source| IdentityError::File { path: path.clone(), source })
 }
 
-/// Founds a cluster: makes its authority and the certificate of its first node. That node has the
-/// number `node` and is dialled at `address`.
+/// Creates a cluster: generates its CA and the certificate of its first node, which has the number `node` and
+/// advertises `address`.
 ///
 /// # Errors
-/// [`IdentityError`] when `data_dir` already holds an identity or cannot be written.
+/// [`IdentityError`] if `data_dir` already holds an identity or cannot be written.
 pub fn init(
     data_dir: &Path,
     name: &str,
@@ -223,8 +223,8 @@ pub fn new(name: &str, node: NodeNumber, address: std::net::SocketAddr) -> Resul
 }
 
 impl Identity {
-    /// Derives a key for the purpose named by `context`. Every member of this cluster gets the
-    /// same key, and nobody else can derive it.
+    /// Derives a key for the purpose named by `context`. All members of this cluster, and only they, derive the same
+    /// key.
     pub fn derive_key(&self, context: &str) -> [u8; 32] {
         blake3::derive_key(context, &self.authority_key)
     }
@@ -257,7 +257,7 @@ impl Identity {
         name_of(self.node, self.cluster)
     }
 
-    /// Signs a newcomer's request for number `node`.
+    /// Signs a joining node's CSR for number `node`.
     pub(crate) fn sign(&self, node: NodeNumber, request: &[u8]) -> Result<Vec<u8>, IdentityError> {
         let ca = self.cas().active;
         let valid = &certificate::ENDLESS;
@@ -265,8 +265,8 @@ impl Identity {
         certificate::sign(&ca, self.cluster, node, request, &[], usual, valid)
     }
 
-    /// A certificate and its PKCS #8 key, DER, for serving TLS at these addresses and host names to
-    /// clients that compare names and dates. `valid` is in seconds since 1970. Nothing is stored.
+    /// Issues a TLS server certificate and its PKCS #8 key, DER, for these addresses and host names, for clients that
+    /// verify names and dates. `validity` is in seconds since 1970. Nothing is stored.
     pub fn issue_server_certificate(
         &self,
         names: &[String],
@@ -276,7 +276,7 @@ impl Identity {
         self.issue(&self.cas().active, names, addresses, valid)
     }
 
-    /// The same from a given CA.
+    /// Like [`Self::issue_server_certificate`], signed by `ca`.
     pub(crate) fn issue(
         &self,
         ca: &Ca,

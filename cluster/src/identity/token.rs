@@ -13,21 +13,20 @@ use crate::error::JoinError;
 
 const PREFIX: &str = "swj1.";
 
-/// Lets one node join one cluster once. Prints as `swj1.…`; its fields have short names there,
-/// because people copy it.
+/// A single-use token for joining a cluster. Prints as `swj1.…`, with short field names because operators copy it by
+/// hand.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Token")]
 pub struct JoinToken {
     #[serde(rename = "c")]
     pub cluster: ClusterId,
-    /// Hash of the authority's certificate. A host that cannot show this certificate is not the
-    /// cluster.
+    /// Hash of the CA certificate, which a host must present to be trusted as the cluster.
     #[serde(rename = "a")]
     pub(crate) authority_hash: [u8; 32],
-    /// Members to ask, with their numbers.
+    /// Members to contact, with their numbers.
     #[serde(rename = "m")]
     pub members: Vec<(NodeNumber, String)>,
-    /// The secret that proves the newcomer's right to join.
+    /// The secret that authorises the join.
     #[serde(rename = "s")]
     pub(crate) secret: [u8; 32],
     /// Time of expiry, ms since 1970 UTC.

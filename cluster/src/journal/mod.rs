@@ -26,7 +26,7 @@ const HEADER: &[u8] = b"journal-header";
 /// Key of the index of the last record that a wipe deleted. Only the apply thread may write the header.
 const WIPED: &[u8] = b"journal-wiped";
 
-/// A log entry. The leader tells apart entries that have the same index before and after `recover`.
+/// A log entry's position. The leader distinguishes entries that have the same index before and after `recover`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Position {
     pub index: u64,
@@ -60,11 +60,11 @@ impl Cluster {
 
 #[derive(Default, Serialize, Deserialize)]
 struct Header {
-    /// The last start that kept the journal. A gap means that a version without one may have run.
+    /// The last incarnation that maintained the journal. A gap means that a version without one may have run.
     incarnation: u64,
     /// The numbers of the journalled tables.
     tables: Vec<u8>,
-    /// Changes up to this index are forgotten.
+    /// Changes up to this index have been discarded.
     floor: u64,
     /// The index and offset of the record that ends the older of the two segments.
     boundary: (u64, u64),
@@ -133,6 +133,7 @@ pub(crate) fn wipe(store: &Store, upto: u64) -> Result<(), StoreError> {
     let snapshot = store.db().snapshot();
     let nearest = |direction| records(store, &snapshot, upto, direction).next().transpose();
     let last = match nearest(Direction::Forward)? {
+        // A record covers a whole batch, so one that ends after `upto` may still contain earlier changes.
         Some(record) if record.previous < upto => Some(record),
         _ => nearest(Direction::Reverse)?,
     };

@@ -1,4 +1,4 @@
-//! The journal names every change after a cursor, or says that it cannot.
+//! Tests that the journal lists every change after a cursor, or reports a gap.
 
 use std::sync::Arc;
 
@@ -84,7 +84,7 @@ fn restart_keeps_the_journal_unless_it_may_have_gaps() {
     let [first, second] = [1, 2].map(|index| node.write(1, index, b"a"));
     node.restart(Table::Cdr);
     assert!(node.continues(first) && node.writer.head() == 2);
-    // The start of a version that keeps no journal.
+    // Simulates a start of a version without a journal.
     node.store.next_incarnation().expect("writable");
     node.restart(Table::Cdr);
     assert!(!node.continues(first) && node.continues(second));

@@ -43,6 +43,7 @@ impl<'a> JournalView<'a> {
         let applied: AppliedPosition = view.decoded(Family::State, &keys::internal_row(group, APPLIED))?;
         view.position = Position::of(applied.log_id);
         view.header = view.decoded(Family::Local, HEADER)?;
+        // A wipe cannot write the header, so it stores its floor under a separate key.
         view.header.floor = view.header.floor.max(view.decoded(Family::Local, WIPED)?);
         Ok(view)
     }
@@ -52,12 +53,13 @@ impl<'a> JournalView<'a> {
         self.position
     }
 
-    /// True if no change after `cursor` is forgotten, and `seen` is an entry that this node has applied.
+    /// Whether all changes after `cursor` are retained, and `seen` is an entry that this node has applied.
     pub fn continues(&self, cursor: u64, seen: Position) -> bool {
         let mut leaders = self.header.leaders.iter();
         let first = leaders.rfind(|first| first.index <= seen.index);
         cursor >= self.header.floor
             && seen.index <= self.position.index
+            // After `recover`, the same index may hold a different entry, which only its leader reveals.
             && first.is_some_and(|first| first.leader == seen.leader)
     }
 
@@ -78,7 +80,7 @@ impl<'a> JournalView<'a> {
         (keys, self.position.index)
     }
 
-    /// About how many bytes the rows of `table` from `key` on take in the store's files.
+    /// The approximate size on disk of the rows of `table` from `key` on.
     pub fn bytes_from(&self, table: Table, key: &[u8]) -> u64 {
         let start = keys::row(self.group, table, key);
         let end = keys::after_prefix(&keys::row(self.group, table, &[])).unwrap_or_default();

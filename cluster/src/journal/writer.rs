@@ -41,10 +41,13 @@ impl JournalWriter {
     /// Continues the stored journal, or starts a new one if it may have gaps.
     pub fn resume(&mut self, applied: Option<LogId>) -> Result<(), StoreError> {
         let stored = self.store.read(Family::Local, HEADER)?;
+        // An undecodable header is not fatal: the journal restarts, and its consumers rescan.
         let stored = stored.and_then(|value| encoding::decode::<Header>(&value).ok());
         let incarnation = self.header.incarnation;
         let mut batch = WriteBatch::default();
         match stored {
+            // A skipped incarnation may have run a version without a journal, and a newly added table has no records of
+            // its earlier changes.
             Some(header) if header.incarnation + 1 >= incarnation && header.tables == self.header.tables => {
                 self.written = Position::of(applied).index;
                 (self.head, self.offset) = self.last_record()?.map_or(header.boundary, |last| (last.index, last.end()));
@@ -56,7 +59,7 @@ impl JournalWriter {
         self.store.write(batch, false)
     }
 
-    /// Forgets all changes up to `applied`.
+    /// Discards all changes up to `applied`.
     pub fn reset(&mut self, batch: &mut WriteBatch, applied: Option<LogId>) {
         let at = Position::of(applied);
         if applied.is_some() {
@@ -69,7 +72,7 @@ impl JournalWriter {
         self.put_header(batch);
     }
 
-    /// Notes the leader of an applied entry.
+    /// Records the leader of an applied entry.
     pub fn on_applied(&mut self, id: LogId) {
         let (at, leaders) = (Position::of(Some(id)), &mut self.header.leaders);
         if leaders.last().is_none_or(|last| last.leader != at.leader) {

@@ -1,8 +1,7 @@
-//! Converts times between two clocks: the one that notes acknowledgements, and the one that
-//! measures leases.
+//! Converts from the monotonic clock, which timestamps acknowledgements, to the boot clock, which measures leases.
 //!
-//! The first stops while the machine is suspended, the second does not. A lease may end too early
-//! but must never last too long. So the converted time may be too early, never too late.
+//! The monotonic clock stops while the host is suspended; the boot clock does not. A lease may expire early but never
+//! late, so a converted time may be too early but never too late.
 
 use openraft::{Instant as _, TokioInstant};
 
@@ -17,30 +16,27 @@ struct Moment {
 
 impl Moment {
     fn now() -> Self {
-        // Read them in this order: if the process is stopped between the two readings, converted
-        // times are too early.
+        // Order matters: if the process is suspended between the two readings, converted times err on the early side.
         let runs = BootTime::now();
         let stops = TokioInstant::now();
         Self { runs, stops }
     }
 }
 
-/// Two moments on both clocks; once the program has run long enough, they are at least a lease
-/// apart.
+/// Two samples of both clocks, at least one lease apart once the process has run long enough.
 pub struct ClockConverter {
     older: Moment,
     newer: Moment,
 }
 
 impl ClockConverter {
-    /// Starts with the present moment.
     pub fn new() -> Self {
         let now = Moment::now();
         Self { older: now, newer: now }
     }
 
-    /// Call this often. After a suspension it takes two calls, a lease apart, until times before
-    /// the suspension are no longer used.
+    /// Call this frequently. After a suspend it takes two calls, one lease apart, to discard the samples from before
+    /// it.
     pub fn sample(&mut self) {
         self.look_at(Moment::now());
     }

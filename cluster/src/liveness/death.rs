@@ -1,17 +1,14 @@
-//! The death watch: a plain TCP connection between each pair of nodes, on the cluster port.
+//! The crash detector: a plain TCP connection between each pair of nodes, on the cluster port.
 //!
-//! When a process dies, its kernel closes its connections and refuses new ones; only a firewall's REJECT
-//! does the same. So a node counts as certainly dead if its connection ends or is reset, and a prompt
-//! reconnect is refused or answered by another incarnation. Everything else (silence, a reconnect
-//! that hangs) is only suspicion.
+//! When a process exits, its kernel closes its connections and refuses new ones; only a firewall's REJECT does the
+//! same. So a crash is confirmed if the connection is closed or reset, and an immediate reconnect is refused or
+//! accepted by another incarnation. Anything else (silence, a reconnect that hangs) only makes the node suspect.
 //!
-//! The answering side first sends a random challenge. Both greetings are then authenticated with
-//! a key that only members can derive, over that challenge. So a stranger learns nothing, takes
-//! no connection slot of a member, and can neither fake a death nor hide one. A greeting recorded
-//! by an eavesdropper is useless later.
+//! The server first sends a random challenge. Both greetings then carry a MAC over that challenge, with a key that only
+//! members can derive. So an unauthenticated client learns nothing, cannot occupy a member's connection slot, and can
+//! neither fake nor mask a crash. A captured greeting cannot be replayed.
 //!
-//! The watch has a thread of its own, so that a node that is busy with agreement still sends its
-//! pulses in time.
+//! The detector has a dedicated thread, so that a node that is busy with Raft still sends its heartbeats on time.
 
 use std::collections::HashMap;
 use std::io;
@@ -44,7 +41,7 @@ const MAGIC: [u8; 8] = *b"SWdeath2";
 const GREETING: usize = 40;
 const PROOF: usize = 32;
 
-/// How many times in a row a node that refuses us is dialled again without a longer pause.
+/// Consecutive rejections by a node before redialling backs off.
 const REFUSALS_AT_ONCE: u32 = 20;
 
 const PROBE_PAUSE: Duration = Duration::from_millis(1);
@@ -80,29 +77,29 @@ impl Greeting {
     }
 }
 
-/// The random challenge of the answering side.
+/// The server's random challenge.
 type Word = [u8; 16];
 
-/// The side that sends, so that a proof cannot be returned to its sender.
+/// The sender's role. It is part of the MAC, which prevents reflection attacks.
 #[derive(Clone, Copy)]
 enum Side {
     Watcher,
     Watched,
 }
 
-/// Identity and key with which this node greets as a member of the cluster.
+/// The identity and key with which this node authenticates as a cluster member.
 #[derive(Clone)]
 pub struct WatchIdentity {
     pub ours: Greeting,
     /// A key that only members know.
     pub key: [u8; 32],
-    /// Takes and gives the pulses of its connections.
+    /// Produces and consumes the heartbeats of its connections.
     pub pulses: Arc<HeartbeatTracker>,
-    /// Changes when a connection without pulses ends. Those with pulses then look out for their own end.
+    /// Signalled when a connection without heartbeats closes. Heartbeat connections then check for their own close.
     pub ended: watch::Sender<()>,
 }
 
-/// A connection on which both sides have greeted.
+/// A mutually authenticated connection.
 struct Greeted {
     stream: TcpStream,
     ends: HeartbeatEndpoints,
@@ -110,10 +107,10 @@ struct Greeted {
 }
 
 impl Greeted {
-    /// Holds the connection until it ends.
+    /// Holds the connection until it closes.
     async fn hold(mut self, member: &WatchIdentity) {
         if self.has_pulses {
-            // Why it ended does not matter: the watcher dials again and finds out.
+            // The error is irrelevant: the watcher reconnects to find the cause.
             let _ = pulse::exchange_heartbeats(self.stream, &self.ends, member).await;
         } else {
             while matches!(self.stream.read(&mut [0]).await, Ok(1..)) {}
@@ -123,13 +120,17 @@ impl Greeted {
 }
 
 impl WatchIdentity {
-    /// The connection `stream`, of which this node is the side `ours`.
+    /// Wraps an authenticated `stream` on which this node has the role `our_side`.
     fn greeted(&self, stream: TcpStream, ours: Side, word: &Word, peer: Greeting) -> Greeted {
+        // Keys are specific to the connection and direction, so a heartbeat can be neither replayed on another
+        // connection nor reflected.
         let key = |side: Side| {
             let mut hasher = blake3::Hasher::new_keyed(&self.key);
             hasher.update(b"pulse").update(&[side as u8]).update(word);
             *hasher.finalize().as_bytes()
         };
+        // Each pair of nodes has two connections. Comparing node numbers lets both ends pick the same one for
+        // heartbeats.
         let (theirs, has_pulses) = match ours {
             Side::Watcher => (Side::Watched, self.ours.node < peer.node),
             Side::Watched => (Side::Watcher, peer.node < self.ours.node),
@@ -153,12 +154,12 @@ impl WatchIdentity {
         stream.write_all(&bytes).await
     }
 
-    /// Reads the greeting of the other side.
+    /// Reads and verifies the peer's greeting.
     async fn read(&self, stream: &mut TcpStream, side: Side, word: &Word) -> io::Result<Greeting> {
         let (mut greeting, mut proof) = ([0; GREETING], [0; PROOF]);
         stream.read_exact(&mut greeting).await?;
         stream.read_exact(&mut proof).await?;
-        // Comparing these hashes takes constant time.
+        // `blake3::Hash` compares in constant time.
         let is_proved = self.proof(side, word, &greeting) == proof;
         let theirs = Greeting::decode(&greeting).filter(|_| is_proved);
         theirs.ok_or_else(|| io::Error::other("handshake is not from a cluster member"))
@@ -175,7 +176,7 @@ pub fn bind(address: SocketAddr) -> Result<std::net::TcpListener, OpenError> {
     bound.map_err(|source| OpenError::Bind { address, source })
 }
 
-/// Starts the thread of the watch, which runs until `stop`.
+/// Starts the crash detector's thread, which runs until `stop` is cancelled.
 pub fn spawn_thread(threads: &Threads, stop: CancellationToken) -> Result<Handle, OpenError> {
     let runtime = Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| OpenError::Agreement(error.to_string()))?;
@@ -187,7 +188,7 @@ pub fn spawn_thread(threads: &Threads, stop: CancellationToken) -> Result<Handle
     Ok(handle)
 }
 
-/// Answers watchers until the process ends.
+/// Accepts watchers until `stop` is cancelled.
 pub async fn serve_watchers(listener: std::net::TcpListener, member: WatchIdentity, stop: CancellationToken) {
     let listener = match TcpListener::from_std(listener) {
         Ok(listener) => listener,
@@ -205,7 +206,7 @@ async fn accept(listener: &TcpListener, member: &WatchIdentity, stop: &Cancellat
             accepted = listener.accept() => accepted,
         };
         let Ok((stream, remote)) = accepted else {
-            // Usually the process is out of descriptors; a moment later it may have one.
+            // Usually file descriptor exhaustion, which may be transient.
             tokio::time::sleep(Duration::from_millis(10)).await;
             continue;
         };
@@ -226,13 +227,13 @@ async fn accept(listener: &TcpListener, member: &WatchIdentity, stop: &Cancellat
     }
 }
 
-/// The nodes that watch this process: one connection for each, the newest.
+/// The newest connection of each node that watches this process.
 #[derive(Default)]
 struct Watchers(Mutex<HashMap<NodeNumber, CancellationToken>>);
 
 impl Watchers {
-    /// Registers a new connection of `watcher` and ends its older one. The new connection must
-    /// end when the returned token is cancelled.
+    /// Registers a new connection from `watcher` and closes its previous one. The new connection must close when the
+    /// returned token is cancelled.
     fn replace(&self, watcher: NodeNumber, stop: &CancellationToken) -> CancellationToken {
         let own = stop.child_token();
         if let Some(before) = self.0.lock().insert(watcher, own.clone()) {
@@ -242,19 +243,18 @@ impl Watchers {
     }
 }
 
-/// Exchanges greetings with a watcher.
 async fn meet(mut stream: TcpStream, member: &WatchIdentity) -> io::Result<Greeted> {
     prepare(&stream)?;
     let word: Word = rand::random();
     stream.write_all(&word).await?;
     let theirs = member.read(&mut stream, Side::Watcher, &word).await?;
+    // Sent only after the peer has authenticated, so that other clients do not learn this node's identity.
     member.say(&mut stream, Side::Watched, &word).await?;
     Ok(member.greeted(stream, Side::Watched, &word, theirs))
 }
 
-/// Turns on TCP keep-alive. On a connection without pulses nothing is sent, so without it a host
-/// that lost its network or power would never be noticed, and its next incarnation would not be
-/// watched.
+/// Enables TCP keep-alive. A connection without heartbeats is idle, so a host that lost network or power would
+/// otherwise go unnoticed, and its next incarnation would not be watched.
 fn prepare(stream: &TcpStream) -> io::Result<()> {
     let keepalive = TcpKeepalive::new()
         .with_time(limits::WATCH_IDLE)
@@ -282,19 +282,19 @@ async fn greet(address: SocketAddr, member: &WatchIdentity) -> io::Result<Greete
 #[derive(Clone)]
 pub struct Watcher {
     pub member: WatchIdentity,
-    /// Knows the addresses of peers.
+    /// Supplies peer addresses.
     pub transport: Arc<Transport>,
-    /// Receives the findings.
+    /// Receives liveness updates.
     pub peers: Arc<Peers>,
-    /// Receives the nodes that have certainly died.
+    /// Receives the nodes whose crash is confirmed.
     pub deaths: tokio::sync::mpsc::Sender<NodeNumber>,
-    /// Receives the nodes that have fallen silent.
+    /// Receives the nodes whose heartbeats have timed out.
     pub silent: tokio::sync::mpsc::Sender<NodeNumber>,
 }
 
 enum Found {
     Node(SocketAddr, Greeted),
-    /// A node with another number answered, or one that refuses us.
+    /// A different node responded, or the peer rejected our greeting.
     Stranger,
     /// Nothing listens at this address.
     Refused(SocketAddr),
@@ -312,9 +312,9 @@ struct Unconfirmed {
 }
 
 enum Probe {
-    /// The same incarnation answers.
+    /// The same incarnation responds.
     Same(Greeted),
-    /// Nothing listens there, or another incarnation answers.
+    /// The port is closed, or another incarnation responds.
     Gone,
     Unclear,
 }
@@ -335,6 +335,8 @@ impl Watcher {
             let found = self.find(node).await;
             if let Found::Refused(address) = found
                 && let Some(lost) = unconfirmed.take()
+                // A refusal is evidence only at the address where that incarnation ran, and only soon after the
+                // disconnect.
                 && lost.address == address
                 && lost.since.elapsed() < limits::DEATH_CONFIRM_WINDOW
             {
@@ -351,7 +353,7 @@ impl Watcher {
                 Found::Stranger => {
                     strangers = strangers.saturating_add(1);
                     self.peers.mark_suspect(node);
-                    // The node may have dropped us only because strangers took all its slots.
+                    // The node may have evicted us only because unauthenticated connections took all its slots.
                     let pause = match strangers.checked_sub(REFUSALS_AT_ONCE) {
                         Some(refusals) => rejection_backoff(refusals),
                         None => limits::DEATH_REDIAL,
@@ -362,7 +364,7 @@ impl Watcher {
             };
             strangers = 0;
             if self.peers.is_in_hold_down(node, greeted.ends.peer.incarnation) {
-                // Only a later greeting can withdraw the verdict.
+                // Only a handshake after the hold-down can clear the verdict.
                 tokio::time::sleep(limits::DEATH_REDIAL).await;
                 continue;
             }
@@ -374,7 +376,7 @@ impl Watcher {
         }
     }
 
-    /// Dials `node` at its present address.
+    /// Dials `node` at its current address.
     async fn find(&self, node: NodeNumber) -> Found {
         let Some(address) = self.transport.address(node) else {
             return Found::Nobody;
@@ -398,7 +400,7 @@ impl Watcher {
         (theirs.cluster, theirs.node) == (self.member.ours.cluster, node)
     }
 
-    /// Holds the connection to one incarnation of `node` until that is dead or out of reach.
+    /// Stays connected to one incarnation of `node` until it crashes or becomes unreachable.
     async fn follow(&self, node: NodeNumber, address: SocketAddr, mut greeted: Greeted) -> Option<Unconfirmed> {
         let incarnation = greeted.ends.peer.incarnation;
         loop {
@@ -425,12 +427,12 @@ impl Watcher {
         }
         self.transport.drop_connection(node);
         self.peers.mark_dead(node, incarnation);
-        // If the queue is full, unhandled deaths are waiting already; one more adds nothing.
+        // If the queue is full, unhandled crashes are already pending; one more adds nothing.
         let _ = self.deaths.try_send(node);
     }
 
-    /// Reconnects until the answer is clear. A dying process closes its connections before its
-    /// listener. So a reset proves nothing, but the next attempt will.
+    /// Reconnects until the result is conclusive. An exiting process closes its connections before its listener, so a
+    /// reset proves nothing, but the next attempt will.
     async fn probe(&self, node: NodeNumber, address: SocketAddr, incarnation: u64) -> Probe {
         let ask = async {
             loop {
@@ -442,6 +444,7 @@ impl Watcher {
                             Probe::Gone
                         };
                     }
+                    // Another member at this address does not prove that `node` has exited.
                     Ok(_) => return Probe::Unclear,
                     Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
                         return Probe::Gone;
@@ -467,7 +470,7 @@ mod tests {
         WatchIdentity { ours, key, pulses, ended: watch::Sender::new(()) }
     }
 
-    /// Node 1, which can be watched until the token is cancelled.
+    /// Serves watchers as node 1 until the token is cancelled.
     fn watched() -> (SocketAddr, CancellationToken) {
         let listener = bind(SocketAddr::from(([127, 0, 0, 1], 0))).expect("binds");
         let address = listener.local_addr().expect("bound");
@@ -476,12 +479,12 @@ mod tests {
         (address, stop)
     }
 
-    /// Waits for the end of a stream and returns the bytes that came before it.
+    /// Reads until the stream is closed or reset.
     async fn rest(stream: &mut TcpStream) -> Vec<u8> {
         let mut bytes = Vec::new();
         let end = stream.read_to_end(&mut bytes);
         let end = tokio::time::timeout(Duration::from_secs(20), end).await;
-        // A reset is an end too.
+        // A reset counts as a close.
         let _ = end.expect("closed in time");
         bytes
     }
@@ -511,7 +514,7 @@ mod tests {
         let mut first = strangers.swap_remove(0);
         let heard = rest(&mut first).await;
         assert!(heard.len() <= size_of::<Word>(), "a random word at most");
-        // The member's connection outlives those of the strangers.
+        // The member's connection outlives the unauthenticated ones.
         let mut last = strangers.pop().expect("many");
         rest(&mut last).await;
         let mut byte = [0];

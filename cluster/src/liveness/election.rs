@@ -1,11 +1,10 @@
-//! Replaces a leader immediately when it has certainly died, or when most voters report it as silent.
+//! Replaces a leader immediately when its crash is confirmed, or when a majority of voters reports it as silent.
 //!
-//! Followers refuse to vote while the lease of their leader lasts. That is right while the
-//! leader may be alive, but wastes time in these two cases. The library skips this wait only for a
-//! transfer of leadership. So a survivor sends itself the request that the dead leader would have
-//! sent, with the dead leader's vote and the survivor's own last entry. Voters still compare
-//! logs. The survivor with the most complete log goes first; each of the others follows after
-//! another [`limits::ELECTION_STAGGER`] and two round trips, if the vote has not changed by then.
+//! Followers refuse to vote while their leader's lease lasts. That is right while the leader may be alive, but wastes
+//! time in these two cases. openraft skips this wait only for a leadership transfer. So a survivor sends itself the
+//! transfer request that the dead leader would have sent, with the dead leader's vote and the survivor's own last
+//! entry. Voters still compare logs. The survivor with the most complete log goes first; each of the others follows
+//! after another [`limits::ELECTION_STAGGER`] and two round trips, if the vote has not changed by then.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -27,20 +26,20 @@ use crate::transport::wire::StreamKind;
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Position(pub Option<LogId>);
 
-/// This node's place among the successors of the leader that was elected with `vote`.
+/// This node's rank among the successors of the leader that was elected with `vote`.
 pub(super) struct Candidacy {
     vote: Vote,
     turn: u32,
 }
 
-/// Stands for election if `dead` was the leader and this node is a voter.
+/// Starts an election if `dead` was the leader and this node is a voter.
 pub async fn on_node_failure(core: Arc<Core>, dead: NodeNumber) {
     if let Some(candidacy) = candidacy(&core, dead).await {
         stand(&core, candidacy).await;
     }
 }
 
-/// Compares the survivors' logs, without any effect on them.
+/// Ranks this node by comparing the survivors' logs. Has no side effects.
 pub(super) async fn candidacy(core: &Core, dead: NodeNumber) -> Option<Candidacy> {
     let (vote, voters) = {
         let metrics = core.raft.metrics();
@@ -48,6 +47,7 @@ pub(super) async fn candidacy(core: &Core, dead: NodeNumber) -> Option<Candidacy
         let voters: Vec<NodeNumber> = metrics.membership_config.membership().voter_ids().collect();
         (metrics.vote, voters)
     };
+    // An uncommitted vote names a candidate, not a leader.
     let led = vote.committed && vote.leader_id.node_id == dead;
     if !led || !voters.contains(&core.node) || !core.is_amnesia_checked() {
         return None;
@@ -66,25 +66,27 @@ pub(super) async fn candidacy(core: &Core, dead: NodeNumber) -> Option<Candidacy
     .await
     .into_iter()
     .filter(|(voter, position)| match position {
+        // The node numbers are swapped so that the lower one ranks first among equal logs.
         Ok(Position(theirs)) => (*theirs, core.node) > (mine, *voter),
-        // If a living survivor is slow to answer, its number decides instead; so two slow
-        // survivors do not both think that they are first.
+        // If a live survivor is slow to respond, the node number decides instead, so that two slow survivors do not
+        // both rank first.
         Err(_) => *voter < core.node && matches!(core.liveness(*voter), Liveness::Alive { .. }),
     })
     .count();
-    // A node whose clock is wrong stands for election last.
+    // A node with clock skew ranks last.
     let off = core.leases.own_offset().abs() > limits::CLOCK_OFFSET_MAX_MS;
     let turn = u32::try_from(ahead + if off { count } else { 0 }).unwrap_or(u32::MAX);
     Some(Candidacy { vote, turn })
 }
 
 pub(super) async fn stand(core: &Core, Candidacy { vote, turn }: Candidacy) {
-    // Even a sleep of no length lasts until the next millisecond.
+    // Even a zero-length sleep lasts until the next millisecond.
     if turn > 0 {
         // The candidate before this one may learn of the failure a round trip later, and its request takes time too.
         let stagger = limits::ELECTION_STAGGER + 2 * core.round_trip();
         tokio::time::sleep(stagger.saturating_mul(turn)).await;
     }
+    // Another survivor has already started an election, which a second candidacy would disrupt.
     if core.raft.metrics().borrow_watched().vote != vote {
         return;
     }
@@ -92,7 +94,7 @@ pub(super) async fn stand(core: &Core, Candidacy { vote, turn }: Candidacy) {
     core.forced_elections.fetch_add(1, Ordering::Relaxed);
     let request = TransferLeaderRequest::new(vote, core.node, core.log.last());
     match core.raft.handle_transfer_leader(request).await {
-        // Raft has stopped if this node is ending too.
+        // Raft has stopped if this node is shutting down too.
         Ok(Ok(())) | Err(Fatal::Stopped) => {}
         Ok(Err(error)) => tracing::info!(%error, "forced election not needed"),
         Err(error) => tracing::warn!(%error, "cannot start a forced election"),

@@ -1,13 +1,12 @@
-//! Decides whether peers are alive and whether this node may act.
+//! Failure detection: whether peers are alive and whether this node may act.
 //!
-//! There are three sources. The death watch (`death`) uses a plain TCP connection to distinguish
-//! certain death from suspicion. Pulses on that connection (`pulse`) let most voters agree that a node
-//! is silent and may not act (`silence`). Failing that, the end of the leader's lease (`strowger_lease`)
-//! shows it. `election` replaces a dead or silent leader at once; `succession` tells a new leader how
-//! long leases of earlier leaders may still last.
+//! There are three sources. `crash_detector` uses a plain TCP connection to distinguish a confirmed crash from a
+//! suspected one. Heartbeats on that connection (`heartbeat`) let a majority of voters agree that a node is silent and
+//! may not act (`silence`). The fallback is expiry of the leader's lease (`strowger_lease`). `election` replaces a dead
+//! or silent leader immediately; `succession` lets a new leader bound the leases granted by earlier leaders.
 //!
-//! Invariant: a node that may still act is never reported as `Dead`, unless a firewall refuses connections
-//! for it. Such a node gets no lease while the verdict stands, and its next sign of life then withdraws it.
+//! Invariant: a node that may still act is never reported as `Dead`, unless a firewall rejects connections on its
+//! behalf. Such a node gets no lease during the hold-down, and its next message after that clears the verdict.
 
 pub mod clocks;
 pub mod death;
@@ -29,23 +28,22 @@ use tokio::sync::broadcast;
 use crate::event::{ClusterEvent, Liveness};
 use crate::limits;
 
-/// Everything known about the liveness of peers.
+/// The liveness state of all peers.
 pub struct Peers {
     known: Mutex<HashMap<NodeNumber, Liveness>>,
     incarnations: Mutex<HashMap<NodeNumber, IncarnationNumber>>,
     watched: Mutex<BTreeSet<NodeNumber>>,
-    /// For each node, the time at which its lease was found to have run out.
+    /// When each node's lease was found to have expired.
     over_since: Mutex<HashMap<NodeNumber, Instant>>,
     /// For each node, when its process was last found dead.
     dead_since: Mutex<HashMap<NodeNumber, Instant>>,
-    /// Nodes for which `NodeDown` is being proposed. Locked while a lease is granted: so either
-    /// the proposer sees that the node is alive again, or the node gets no lease.
+    /// Nodes for which `NodeDown` is being proposed. Locked during a lease grant, so that either the proposer sees that
+    /// the node is alive again, or the node gets no lease.
     declaring: Mutex<BTreeSet<NodeNumber>>,
-    /// For each node, when its last request for a lease was answered. Changed only while `declaring` is
-    /// locked.
+    /// When each node was last granted a lease. Modified only while `declaring` is locked.
     granted: Mutex<HashMap<NodeNumber, BootTime>>,
     events: broadcast::Sender<ClusterEvent>,
-    /// This node was told to end. Its peers may have been told so too, so their end is no cause for a warning.
+    /// This node is shutting down. Its peers may be too, so their exit is not logged as a warning.
     pub is_ending: AtomicBool,
 }
 
@@ -74,7 +72,7 @@ impl Peers {
         self.incarnations.lock().get(&node).copied().unwrap_or(0)
     }
 
-    /// Notes whether the death watch holds a connection to `node`.
+    /// Records whether the crash detector is connected to `node`.
     pub fn set_watched(&self, node: NodeNumber, holds: bool) {
         let mut watched = self.watched.lock();
         if holds {
@@ -84,16 +82,17 @@ impl Peers {
         }
     }
 
-    /// Nodes that the death watch is connected to, so that their death would be certain at once.
+    /// Nodes to which the crash detector is connected, so that their crash would be confirmed immediately.
     pub fn watched(&self) -> Vec<NodeNumber> {
         self.watched.lock().iter().copied().collect()
     }
 
-    /// `node` answered with this incarnation.
+    /// Records a response from this incarnation of `node`.
     pub fn mark_alive(&self, node: NodeNumber, incarnation: IncarnationNumber) {
         {
             let mut known = self.incarnations.lock();
             let last = known.entry(node).or_insert(incarnation);
+            // A late message from an earlier incarnation says nothing about the current one.
             if *last > incarnation {
                 return;
             }
@@ -102,7 +101,7 @@ impl Peers {
         self.set(node, Liveness::Alive { incarnation }, |old| !self.stands(old, node, incarnation));
     }
 
-    /// True while signs of life are ignored, because a dead process's last messages may still arrive.
+    /// True while messages from the node are ignored, because a dead process's last ones may still be in flight.
     pub fn is_in_hold_down(&self, node: NodeNumber, incarnation: IncarnationNumber) -> bool {
         self.stands(self.liveness(node), node, incarnation)
     }
@@ -113,20 +112,21 @@ impl Peers {
             && self.dead_since.lock().get(&node).is_some_and(is_recent)
     }
 
-    /// `node` stopped answering.
+    /// Records that `node` stopped responding.
     pub fn mark_suspect(&self, node: NodeNumber) {
         let liveness = Liveness::Suspect { since: Instant::now() };
         self.set(node, liveness, |old| matches!(old, None | Some(Liveness::Alive { .. })));
     }
 
-    /// The pulses of `node` have been missing for almost too long.
+    /// Signals that the heartbeat timeout of `node` is about to expire.
     pub fn mark_nearly_silent(&self, node: NodeNumber) {
-        // It does not matter if nobody listens: nothing depends on it but speed.
+        // Having no subscribers is fine: this event is only an optimisation.
         let _ = self.events.send(ClusterEvent::Fading { node });
     }
 
-    /// The process of this incarnation of `node` has ended.
+    /// Records that this incarnation of `node` has exited.
     pub fn mark_dead(&self, node: NodeNumber, incarnation: IncarnationNumber) {
+        // The node has already restarted, and the verdict must not hit its new incarnation.
         if self.incarnation(node) > incarnation {
             return;
         }
@@ -137,17 +137,19 @@ impl Peers {
     pub fn mark_lease_expired(&self, node: NodeNumber) {
         let liveness = Liveness::Dead {
             incarnation: self.incarnation(node),
-            // The end of the lease is certain, but not that of the process.
+            // The lease has expired, but the process may still be running.
             certain: false,
         };
+        // The leader repeats this call on every check. Restarting the hold each time would deny the node a lease
+        // forever.
         if !matches!(self.liveness(node), Some(Liveness::Dead { .. })) {
             self.over_since.lock().insert(node, Instant::now());
         }
         self.set(node, liveness, |old| !matches!(old, Some(Liveness::Dead { .. })));
     }
 
-    /// A majority has reported `node` as silent, in answer to a question of this leader at `asked`. That
-    /// ends its lease, unless it has asked for one since; false then.
+    /// Expires the lease of `node`, which a majority reported as silent in this leader's poll at `polled_at`. Returns
+    /// false, without effect, if it has been granted a lease since.
     pub fn mark_reported(&self, node: NodeNumber, asked: BootTime) -> bool {
         let _no_grants = self.declaring.lock();
         let is_over = self.granted.lock().get(&node).is_none_or(|at| *at < asked);
@@ -157,8 +159,7 @@ impl Peers {
         is_over
     }
 
-    /// While `begins` is the last value given for `node`, it is granted no lease, because a
-    /// command that declares it down is being proposed.
+    /// Denies `node` a lease while a command that declares it down is being proposed.
     pub fn set_declaring_down(&self, node: NodeNumber, begins: bool) {
         let mut declaring = self.declaring.lock();
         if begins {
@@ -192,8 +193,8 @@ impl Peers {
         still && since.is_some_and(|since| since.elapsed() < limits::DECLARING)
     }
 
-    /// Forgets conclusions that were drawn from leases. Only a leader sees lease renewals, so a
-    /// node that is not the leader any more would keep these conclusions for ever.
+    /// Clears verdicts based on lease expiry. Only the leader sees renewals, so a former leader would otherwise keep
+    /// them forever.
     pub fn clear_lease_verdicts(&self) {
         let concluded: Vec<(NodeNumber, Liveness)> = {
             let known = self.known.lock();
@@ -208,11 +209,12 @@ impl Peers {
             } else {
                 Liveness::Suspect { since: Instant::now() }
             };
+            // The lock was released above, so keep any state that was set meanwhile.
             self.set(node, liveness, |old| old == Some(verdict));
         }
     }
 
-    /// Forgets `node`, because it is not a member any more.
+    /// Drops the state of a node that is no longer a member.
     pub fn forget(&self, node: NodeNumber) {
         self.known.lock().remove(&node);
         self.granted.lock().remove(&node);
@@ -226,7 +228,7 @@ impl Peers {
         }
         known.insert(node, liveness);
         drop(known);
-        // It does not matter if nobody listens: the state can also be queried.
+        // Having no subscribers is fine: the state can also be queried.
         let _ = self.events.send(ClusterEvent::Liveness { node, liveness });
     }
 }

@@ -1,12 +1,12 @@
-//! Carries the pulses of [`strowger_lease::HeartbeatTracker`], and probes the machine of a peer whose pulses
-//! are missing.
+//! Transports the heartbeats of [`strowger_lease::HeartbeatTracker`], and probes the host of a peer whose heartbeats
+//! are overdue.
 //!
-//! Pulses travel both ways on one connection of the death watch: the one that the node with the
-//! lower number has dialled. A probe is an attempt to connect to the cluster port. The kernel
-//! answers it even if the process is stopped, so only a machine that is gone leaves it unanswered.
+//! Heartbeats flow in both directions on one crash detector connection: the one dialled by the lower-numbered node. A
+//! probe is a TCP connect to the cluster port. The kernel responds even if the process is suspended, so a probe fails
+//! only if the host is unreachable.
 //!
-//! While echoes are prompt, the connection is read only when a pulse is sent. The death of the peer is
-//! still noticed at once, since it also ends the other connection between the two nodes.
+//! While acks are timely, the connection is read only when a heartbeat is sent. A peer crash is still detected
+//! immediately, since it also closes the other connection between the two nodes.
 
 use std::convert::Infallible;
 use std::io;
@@ -26,28 +26,28 @@ use super::pulse_socket::HeartbeatSocket;
 use crate::transport::resolve;
 use crate::{beat, limits};
 
-/// Bytes of a pulse: five numbers of 64 bits, big endian.
+/// Five big-endian 64-bit words.
 const BODY: usize = 40;
-/// The same with its proof.
+/// The body and its MAC.
 const FRAME: usize = BODY + blake3::OUT_LEN;
-/// In the last number, beside the count of reports.
+/// A flag in the last word, above the report count.
 const URGENT: u64 = 1 << 32;
 
 pub struct HeartbeatEndpoints {
     pub peer: Greeting,
-    /// Proves the pulses that this end sends; good for this connection only.
+    /// The MAC key for outgoing heartbeats, valid for this connection only.
     pub our_key: [u8; 32],
-    /// Proves those of the other end.
+    /// The MAC key for incoming heartbeats.
     pub their_key: [u8; 32],
 }
 
-/// Sends and reads pulses until the connection ends, or brings something that is no pulse.
+/// Exchanges heartbeats until the connection closes or delivers an invalid frame.
 pub async fn exchange_heartbeats(
     stream: TcpStream,
     ends: &HeartbeatEndpoints,
     member: &WatchIdentity,
 ) -> io::Result<Infallible> {
-    // Otherwise the kernel would repeat a lost pulse for minutes, less and less often.
+    // Otherwise the kernel would retransmit a lost heartbeat for minutes, with exponential backoff.
     SockRef::from(&stream).set_tcp_user_timeout(Some(limits::PULSE_UNTAKEN_MAX))?;
     let mut socket = HeartbeatSocket::new(stream)?;
     let (node, incarnation) = (ends.peer.node, ends.peer.incarnation);
@@ -70,7 +70,7 @@ pub async fn exchange_heartbeats(
         let mut is_answer = false;
         while let Some(waited) = socket.read(&mut unread)? {
             is_answer |= hear(&mut unread, waited, ends, pulses)?;
-            // One read is enough unless old pulses have piled up, and those set the alarm below.
+            // One read is enough unless stale heartbeats have queued up, and those enable the wake-up below.
             if is_turn {
                 break;
             }
@@ -79,12 +79,13 @@ pub async fn exchange_heartbeats(
         let is_due = sent.is_none_or(|sent| now.since(sent) >= limits::PULSE_RARE);
         if is_answer || (is_turn && (is_due || pulses.needs_fast_heartbeat(node, now))) {
             let mut pulse = pulses.next_heartbeat(node, incarnation, now);
+            // Polling once per tick is too slow while the lease is at risk or the peer may have crashed.
             if pulse.is_urgent || now < end_awaited_until {
                 socket.enable_wakeup();
             } else {
                 socket.disable_wakeup();
             }
-            // An answer that asked for an answer could start an endless exchange.
+            // An urgent reply to an urgent heartbeat could loop forever.
             pulse.is_urgent &= !is_answer;
             sent = Some(now);
             socket.write(&encode(&pulse, &ends.our_key))?;
@@ -92,8 +93,8 @@ pub async fn exchange_heartbeats(
     }
 }
 
-/// Takes the whole pulses out of `unread`, whose last byte has `waited` in the socket. True if one of
-/// them asks for an echo at once.
+/// Consumes the complete frames in `buffer`, whose last byte was queued in the socket for `waited`. True if one of them
+/// requests an immediate ack.
 fn hear(
     unread: &mut Vec<u8>,
     waited: Duration,
@@ -133,7 +134,7 @@ fn encode(pulse: &Heartbeat, key: &[u8; 32]) -> Vec<u8> {
 
 fn decode(frame: &[u8; FRAME], key: &[u8; 32]) -> Option<Heartbeat> {
     let (body, proof) = frame.split_first_chunk::<BODY>()?;
-    // Comparing these hashes takes constant time.
+    // `blake3::Hash` compares in constant time.
     if blake3::keyed_hash(key, body) != *proof {
         return None;
     }
@@ -150,7 +151,8 @@ fn decode(frame: &[u8; FRAME], key: &[u8; 32]) -> Option<Heartbeat> {
     })
 }
 
-/// Tells the watcher's listeners each time `node` is about to fall silent, and when it has. Never ends.
+/// Notifies the watcher's subscribers when the heartbeats of `node` are about to time out, and again on timeout. Never
+/// returns.
 pub async fn watch_silence(node: NodeNumber, watcher: &Watcher) {
     let (pulses, transport) = (&watcher.member.pulses, &watcher.transport);
     let mut turns = beat::aligned_interval(limits::PULSE);
@@ -170,6 +172,7 @@ pub async fn watch_silence(node: NodeNumber, watcher: &Watcher) {
         let (mut was_fading, mut was_silent) = (false, false);
         while pulses.is_overdue(node, BootTime::now()) {
             tokio::select! {
+                // Probe responses come first, so that the peer is not judged silent while one is waiting to be read.
                 biased;
                 Some(has_answered) = probes.next() => if has_answered {
                     pulses.on_probe_response(node, BootTime::now());
@@ -183,12 +186,12 @@ pub async fn watch_silence(node: NodeNumber, watcher: &Watcher) {
                     was_fading = is_fading;
                     let is_silent = pulses.is_silent(node, BootTime::now());
                     if is_silent && !was_silent {
-                        // If the queue is full, the leader's lease decides a little later.
+                        // If the queue is full, the leader's lease expires shortly afterwards anyway.
                         let _ = watcher.silent.try_send(node);
                     }
                     was_silent = is_silent;
                     if is_silent {
-                        // Enough probes have gone unanswered, and the takeover needs the processor.
+                        // Enough probes have gone unanswered, and the failover needs the CPU.
                         looks.reset_after(limits::PULSE);
                     }
                     if let Some(address) = address
@@ -202,8 +205,8 @@ pub async fn watch_silence(node: NodeNumber, watcher: &Watcher) {
     }
 }
 
-/// True unless the machine at `address` seems to be gone. A probe that this node could not send, for
-/// example without a free descriptor, shows nothing of the kind.
+/// True unless the host at `address` appears to be down. A local failure, such as file descriptor exhaustion, is no
+/// evidence of that.
 async fn probe(address: SocketAddr) -> bool {
     use io::ErrorKind::{HostUnreachable, NetworkDown, NetworkUnreachable};
     match tokio::time::timeout(limits::PROBE_WAIT, TcpStream::connect(address)).await {

@@ -1,7 +1,7 @@
-//! The socket of a connection with pulses.
+//! The socket of a heartbeat connection.
 //!
-//! Waking a thread costs more than everything it does for a pulse. So as a rule this socket wakes
-//! nobody: it is read when the next pulse is sent, and the kernel tells how long the bytes have waited.
+//! Waking a thread costs more than processing a heartbeat. So this socket is normally not registered with the reactor:
+//! it is read when the next heartbeat is sent, and kernel receive timestamps give the queueing delay.
 
 use std::io::{self, IoSliceMut, Write};
 use std::os::fd::AsRawFd;
@@ -13,27 +13,27 @@ use nix::sys::time::TimeSpec;
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 
-/// Bytes that one read takes at most.
+/// Maximum bytes per read.
 const READ_MAX: usize = 2_048;
 
-/// A connection that never blocks.
+/// A non-blocking TCP connection.
 pub struct HeartbeatSocket {
     stream: std::net::TcpStream,
-    /// The same socket, known to the runtime, while its bytes and its end are to wake the reader.
+    /// A duplicate of the socket, registered with the reactor while data or EOF should wake the reader.
     alarm: Option<TcpStream>,
     control: Vec<u8>,
 }
 
 impl HeartbeatSocket {
-    /// Takes the connection over. It wakes nobody yet.
+    /// Takes over the connection, with wake-ups disabled.
     pub fn new(stream: TcpStream) -> io::Result<Self> {
         let stream = stream.into_std()?;
-        // Without this option, bytes count as arrived when they are read.
+        // If this fails, the read time serves as the arrival time.
         let _ = setsockopt(&stream, sockopt::ReceiveTimestampns, &true);
         Ok(Self { stream, alarm: None, control: nix::cmsg_space!(TimeSpec) })
     }
 
-    /// Lets [`HeartbeatSocket::readable`] end from now on. Without a free descriptor this does nothing.
+    /// Lets [`HeartbeatSocket::readable`] complete. A no-op if no file descriptor is available.
     pub fn enable_wakeup(&mut self) {
         if self.alarm.is_none() {
             self.alarm = self.stream.try_clone().and_then(TcpStream::from_std).ok();
@@ -44,20 +44,19 @@ impl HeartbeatSocket {
         self.alarm = None;
     }
 
-    /// Waits until the alarm is set and there may be something to read. The caller then has to read
-    /// until nothing is left.
+    /// Waits until wake-ups are enabled and the socket may be readable. The caller must then drain it.
     pub async fn readable(&self) -> io::Result<()> {
         let Some(alarm) = &self.alarm else {
             return std::future::pending().await;
         };
         alarm.readable().await?;
-        // This makes the runtime wait for the next bytes.
+        // Clears the runtime's readiness flag.
         let _: io::Result<()> = alarm.try_io(Interest::READABLE, || Err(io::ErrorKind::WouldBlock.into()));
         Ok(())
     }
 
-    /// Appends bytes to `unread`, and returns how long the last of them has waited, by the wall clock.
-    /// `None` if there are none. The end of the connection is an error.
+    /// Appends received bytes to `buffer`, and returns how long the last of them was queued, by the wall clock. `None`
+    /// if there are none. EOF is an error.
     pub fn read(&mut self, unread: &mut Vec<u8>) -> io::Result<Option<Duration>> {
         let mut bytes = [0; READ_MAX];
         let mut parts = [IoSliceMut::new(&mut bytes)];
@@ -81,7 +80,7 @@ impl HeartbeatSocket {
         Ok(Some(waited.unwrap_or_default()))
     }
 
-    /// Sends the bytes. If the kernel has no room for them, the connection is of no use any more.
+    /// Sends `bytes`. If the send buffer is full, this fails and the connection is unusable.
     pub fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.stream.write_all(bytes)
     }
@@ -108,7 +107,7 @@ mod tests {
     #[tokio::test]
     async fn bytes_wake_nobody_and_tell_how_long_they_waited() {
         let [mut ours, mut theirs] = pair().await;
-        // The kernel begins to note times a little after it was asked to.
+        // The kernel starts timestamping shortly after the option is set.
         for _ in 0..500 {
             theirs.write(b"pulse").expect("there is room");
             assert!(timeout(MOMENT, ours.readable()).await.is_err());

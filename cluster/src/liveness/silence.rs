@@ -1,8 +1,8 @@
-//! Acts when the pulses of a node have ended, and lets a node that may have been given up act
-//! again. [`strowger_lease::HeartbeatTracker`] says why this is safe.
+//! Handles heartbeat timeouts, and revalidates the lease of a node that may have been declared down.
+//! [`strowger_lease::HeartbeatTracker`] explains why this is safe.
 //!
-//! A node that finds a peer silent asks the voters. If a majority reports the peer, a leader treats
-//! its lease as over. If the peer was the leader, a survivor first takes its place.
+//! A node that finds a peer silent polls the voters. If a majority reports the peer, the leader treats its lease as
+//! expired. If the peer was the leader, a survivor first replaces it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,12 +21,12 @@ use crate::event::Liveness;
 use crate::limits;
 use crate::transport::wire::StreamKind;
 
-/// Asks a voter to report a node as silent. The answer is true if it does.
+/// Asks a voter to report a node as silent. The response is true if it does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "SilenceQuestion")]
 pub struct SilenceQuery {
     pub node: NodeNumber,
-    /// The voters that are asked.
+    /// The voter set being polled.
     pub voters: VotersHash,
 }
 
@@ -49,12 +49,12 @@ impl Core {
         (metrics.current_leader == Some(self.node)).then_some(metrics.current_term)
     }
 
-    /// True if this node has to catch up with a leader before it relies on the echoes of all voters.
+    /// Whether this node has to catch up with a leader before it relies on the acks of all voters.
     pub fn needs_revalidation(&self) -> bool {
         self.pulses.needs_revalidation(&self.voter_set(), BootTime::now())
     }
 
-    /// On a leader: its own log is the one that counts, so it checks itself.
+    /// The leader's own log is authoritative, so it revalidates itself.
     pub fn revalidate_as_leader(&self) {
         if self.needs_revalidation()
             && self.is_caught_up_leader()
@@ -65,8 +65,8 @@ impl Core {
     }
 }
 
-/// Waits until this node has applied the log of `leader`, which has just granted it a lease and was
-/// confirmed by a quorum at `confirmed` or later. If that fails, the next grant starts it again.
+/// Waits until this node has applied the log of `leader`, which has just granted it a lease and was confirmed by a
+/// quorum at `confirmed` or later. On failure, the next grant retries.
 pub async fn revalidate(core: Arc<Core>, leader: NodeNumber, confirmed: BootTime) {
     let asked = core.transport.rpc::<_, Position>(leader, StreamKind::Position, &(), limits::CHECK_WAIT);
     let Ok(Position(end)) = asked.await else {
@@ -76,6 +76,7 @@ pub async fn revalidate(core: Arc<Core>, leader: NodeNumber, confirmed: BootTime
     let mut applied = core.outputs.applied.subscribe();
     let caught_up = tokio::select! {
         reached = applied.wait_for(|applied| *applied >= end) => reached.is_ok(),
+        // A deposed leader's log may never be committed. The next leader's grant starts a new revalidation.
         () = core.wait_leader_change(leader) => false,
     };
     if caught_up {
@@ -87,8 +88,11 @@ pub async fn revalidate(core: Arc<Core>, leader: NodeNumber, confirmed: BootTime
 pub async fn handle_silence(core: Arc<Core>, node: NodeNumber) {
     let is_open = || !matches!(core.liveness(node), Liveness::Dead { .. });
     while is_open() && core.pulses.is_silent(node, BootTime::now()) {
+        // Taken before the poll, so that a lease granted while it runs voids the reports.
         let (term, asked) = (core.term_led(), BootTime::now());
         if term.is_some() {
+            // The reports hold only against this leader's own grants. If the term has changed, another leader may have
+            // granted a lease.
             if is_reported(&core, node).await && core.term_led() == term && core.peers.mark_reported(node, asked) {
                 return tracing::warn!(node, "a majority of voters report missed heartbeats from a node");
             }
@@ -123,5 +127,6 @@ async fn is_reported(core: &Core, node: NodeNumber) -> bool {
     {
         missing -= usize::from(reports);
     }
+    // After a membership change during the poll, these reports may no longer be a majority.
     missing == 0 && core.voter_set() == voters
 }

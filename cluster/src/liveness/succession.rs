@@ -1,10 +1,9 @@
-//! How a new leader learns how long the leases of earlier leaders may still last.
+//! Lets a new leader bound the remaining time of leases granted by earlier leaders.
 //!
-//! It asks the voters how long ago they last heard of another leader. A voter answers only after
-//! it has accepted the asking leader, so it confirms no other one afterwards. A majority of
-//! answers, counting the leader's own, shares a voter with every quorum that confirmed an earlier
-//! leader. If a voter runs an older version that does not know the question, it gives no answer,
-//! and the leader waits a whole lease from its election.
+//! It asks the voters how long ago they last acknowledged another leader. A voter responds only after it has accepted
+//! the new leader, so it confirms no other one afterwards. A majority of responses, counting the leader's own,
+//! intersects every quorum that confirmed an earlier leader. If a voter runs an older version without this RPC, it does
+//! not respond, and the leader waits a full lease from its election.
 
 use std::time::Duration;
 
@@ -19,17 +18,18 @@ use crate::limits;
 use crate::raft::Vote;
 use crate::transport::wire::StreamKind;
 
-/// Minimum time in ms since a voter confirmed a leader other than the one that asks; `None` when
-/// it does not know.
+/// A lower bound, in ms, on the time since a voter confirmed a leader other than the requester; `None` if unknown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SinceOtherLeader(pub Option<u64>);
 
 impl Core {
-    /// Answers the leader `from`, which was elected with `vote`.
+    /// Responds to the leader `from`, which was elected with `vote`.
     pub fn since_other_leader(&self, from: NodeNumber, vote: &Vote) -> SinceOtherLeader {
         let turned = {
             let metrics = self.raft.metrics();
             let metrics = metrics.borrow_watched();
+            // Until this voter has accepted the requester, it could still confirm an earlier leader and invalidate its
+            // response.
             vote.leader_id.node_id == from && metrics.vote.leader_id == vote.leader_id
         };
         let since = turned.then(|| self.leases.since_other_leader(from, BootTime::now()));
@@ -38,7 +38,7 @@ impl Core {
     }
 }
 
-/// On a new leader: asks the voters until a majority has answered.
+/// On a new leader: polls the voters until a majority has responded.
 pub async fn poll_voters(core: &Core) {
     if !core.leases.should_poll_voters(BootTime::now()) {
         return;
@@ -47,7 +47,7 @@ pub async fn poll_voters(core: &Core) {
         let metrics = core.raft.metrics();
         let metrics = metrics.borrow_watched();
         let membership = metrics.membership_config.membership();
-        // While members change, two majorities count. Waiting a whole lease is simpler then.
+        // Joint consensus needs two majorities. Waiting a full lease is simpler then.
         if membership.get_joint_config().len() != 1 || metrics.current_leader != Some(core.node) {
             return;
         }
@@ -61,13 +61,13 @@ pub async fn poll_voters(core: &Core) {
         let asked = core.transport.rpc::<_, SinceOtherLeader>(*voter, kind, &vote, timeout);
         async move {
             let SinceOtherLeader(since) = asked.await.ok()?;
-            // Counting from the arrival of the answer gives a later time than the true one, never
-            // an earlier.
+            // Counting from the response's arrival errs on the late side, which is safe.
             Some(BootTime::now().minus(Duration::from_millis(since?)))
         }
     });
     let answers: Vec<BootTime> = join_all(asked).await.into_iter().flatten().collect();
     let majority = voters.contains(&core.node) && 2 * (answers.len() + 1) > voters.len();
+    // Any one of these voters may be the overlap with an earlier quorum, so only the latest time is a safe bound.
     if majority && let Some(last) = answers.into_iter().max() {
         core.leases.bound_previous_leases(core.node, last);
         tracing::info!(

@@ -1,8 +1,7 @@
-//! Founds a cluster from copied rows, or makes one survivor the only voter of its cluster.
+//! Bootstraps a cluster from copied rows, or makes one survivor the only voter of its cluster.
 //!
-//! Both write into a store while no node uses it, so that the next start finds a log whose only
-//! voter is this node. Raft's rules are kept: terms rise, and the rows are never older than the
-//! entries that were purged from the log.
+//! Both write to an offline store, so that the next start finds a log whose only voter is this node. Raft's invariants
+//! are preserved: terms increase, and the rows are never older than the entries purged from the log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -29,28 +28,26 @@ use crate::store::{Family, Store, StoredRows, decode, encode, verify_checksum};
 /// After this many bytes of rows a new store is flushed, so that memory use stays small.
 const FLUSH_BYTES: usize = 256 << 20;
 
-/// The first commands are spread over entries, each of which can mint only 65,536 ids.
+/// The initial commands are spread over several entries, since each can allocate only 65,536 IDs.
 const COMMANDS_PER_ENTRY: usize = 16;
 
 pub struct BootstrapSource<'a> {
-    /// The new identity. It is written last, because a folder without one cannot be started.
+    /// The new identity. It is written last, because a data directory without one cannot be started.
     pub identity: &'a Identity,
-    /// A file of [`crate::copy::RowsFile`].
+    /// The path of a [`crate::copy::RowsFile`].
     pub rows: &'a Path,
     /// The position in the other cluster's log at which the copy was taken.
     pub taken: CopyPosition,
     /// Further rows, which replace those of the file.
     pub added: &'a [(Table, Row)],
-    /// The first commands of the new cluster.
     pub first: &'a [Vec<u8>],
 }
 
-/// Fills the empty folder `data_dir` with the rows of `founding`. Each row passes through `edit`,
-/// which may change or drop it, and `check` judges the written rows. Returns how many rows were
-/// kept.
+/// Populates the empty `data_dir` from `source`. Each row passes through `edit`, which may change or drop it, and
+/// `check` validates the written rows. Returns the number of rows kept.
 ///
 /// # Errors
-/// [`OpenError`]: the folder has no identity then and should be deleted.
+/// [`OpenError`]; the directory then has no identity and should be deleted.
 pub fn bootstrap_from(
     data_dir: &Path,
     founding: &BootstrapSource<'_>,
@@ -97,6 +94,8 @@ pub fn bootstrap_from(
     let single = |which| keys::log_meta(group, which);
     let key = keys::internal_row(group, APPLIED);
     store.put(&mut batch, Family::State, &key, &encode(&applied));
+    // Marking the log as purged up to the copy makes new members start from a snapshot, which is the only source of
+    // these rows.
     store.put(&mut batch, Family::Raft, &single(PURGED), &encode(&last));
     let committed = encode(&Some(last));
     store.put(&mut batch, Family::Raft, &single(COMMITTED), &committed);
@@ -106,6 +105,7 @@ pub fn bootstrap_from(
     }
     tail.vote(&mut batch);
     store.write_unlogged(batch)?;
+    // The writes bypassed the WAL, so they must be flushed before the identity makes this directory startable.
     store.flush()?;
     check(&StoredRows::new(store.clone(), group)).map_err(OpenError::Agreement)?;
     if let Some(why) = store.error_latch().message() {
@@ -120,7 +120,7 @@ pub fn bootstrap_from(
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Recovery {
     pub node: NodeNumber,
-    /// The other members, which are given up.
+    /// The other members, which are removed.
     pub lost: Vec<NodeNumber>,
     /// Last entry of the log on this node. Everything up to it is kept.
     pub last: u64,
@@ -130,11 +130,10 @@ pub struct Recovery {
     pub term: u64,
 }
 
-/// Shows what [`recover`] would do to the data of a stopped node. Changes nothing.
+/// A dry run of [`recover`].
 ///
 /// # Errors
-/// [`OpenError`] as for a start; [`OpenError::Agreement`] when this node is the only voter
-/// already, or none.
+/// [`OpenError`] as for a start; [`OpenError::Raft`] if this node is already the only member, or not a member.
 pub fn preview_recovery(data_dir: &Path) -> Result<Recovery, OpenError> {
     let identity = Identity::load(data_dir)?;
     let _lock = lock(data_dir)?;
@@ -158,8 +157,7 @@ pub fn recover(data_dir: &Path, commands: impl FnOnce(&Recovery) -> Vec<Vec<u8>>
     let mut batch = WriteBatch::default();
     let logged = last_entry(&store, group)?.map(|entry| entry.log_id());
     if logged < Some(stopped.last) {
-        // The rows already contain entries that the log lost in the crash. Let the log start
-        // behind them, or it would have a gap.
+        // The rows reflect entries that the log lost in the crash. Start the log after them, or it would have a gap.
         let family = store.family(Family::Raft);
         let end = keys::log(group, stopped.last.index + 1);
         batch.delete_range_cf(family, keys::log(group, 0), end);
@@ -167,8 +165,8 @@ pub fn recover(data_dir: &Path, commands: impl FnOnce(&Recovery) -> Vec<Vec<u8>>
         store.put(&mut batch, Family::Raft, &purged, &encode(&stopped.last));
     }
     let mut tail = Tail::after(&store, group, stopped.last, identity.node, stopped.term);
-    // Remove the other nodes before the change of members, so that there is no entry after which
-    // they could join again.
+    // Record the removals before the membership change, so that there is no log position at which those nodes could
+    // rejoin.
     for node in &recovery.lost {
         let stamp_ms = wall_clock_ms();
         let command = InternalCommand::Remove { node: *node };
@@ -179,8 +177,7 @@ pub fn recover(data_dir: &Path, commands: impl FnOnce(&Recovery) -> Vec<Vec<u8>>
     tail.entry(&mut batch, EntryPayload::Membership(membership_of(own)?));
     tail.commands(&mut batch, commands(&recovery));
     tail.vote(&mut batch);
-    // An operator who recovers a node after data loss knows what is missing, so the mark that
-    // bars the node goes.
+    // An operator who recovers a node has accepted the data loss, so clear the marker that fences it.
     batch.delete_cf(store.family(Family::Local), keys::FORGOT);
     store.write(batch, true)?;
     crate::store::fault::remove_marker(data_dir)?;
@@ -226,6 +223,7 @@ impl StoppedNode {
                 return Err(refused(&why));
             }
             last = Some(id);
+            // In Raft a membership takes effect once it is in the log, even if it is not committed.
             if let EntryPayload::Membership(newer) = entry.payload {
                 membership = newer;
             }
@@ -249,6 +247,7 @@ impl StoppedNode {
                 term: last.leader_id.term,
             },
             last,
+            // The vote may be ahead of the log, and the new entries need a term above both.
             term: term.max(last.leader_id.term),
             address,
         })
@@ -261,7 +260,7 @@ fn membership_of(peers: BTreeMap<NodeNumber, String>) -> Result<Membership<NodeN
     Membership::new(vec![voters], peers).map_err(|error| OpenError::Agreement(error.to_string()))
 }
 
-/// Entries appended to a log, in a new term.
+/// Appends entries to an offline log, in a new term.
 struct Tail<'a> {
     store: &'a Store,
     group: GroupId,
@@ -281,17 +280,19 @@ impl<'a> Tail<'a> {
         self.next += 1;
     }
 
-    /// Appends one entry with commands for the machine. They count as requests of no node.
+    /// Appends one entry with state machine commands, attributed to [`NO_NODE`].
     fn commands(&mut self, batch: &mut WriteBatch, commands: Vec<Vec<u8>>) {
         if commands.is_empty() {
             return;
         }
         let proposals = (1..).zip(commands).map(|(sequence, command)| Proposal {
+            // The entry's index stands in for the incarnation, so that commands of different entries are not
+            // deduplicated as retries.
             request: RequestId { node: NO_NODE, incarnation: self.next, sequence },
             command,
         });
         let payload = Payload::Batch {
-            // Leaves cluster time at the last entry: only a running cluster may judge the system clock.
+            // Leaves cluster time at the last entry: only a running cluster can validate the system clock.
             stamp_ms: 0,
             proposals: proposals.collect(),
         };
@@ -306,5 +307,5 @@ impl<'a> Tail<'a> {
     }
 }
 
-/// Node numbers start at 1, so a command committed under this number is no node's request.
+/// Node numbers start at 1, so request IDs with this number cannot collide with a real node's.
 const NO_NODE: NodeNumber = 0;

@@ -1,8 +1,7 @@
-//! Work on the data of a stopped node.
+//! Offline operations on a stopped node's data.
 //!
-//! Everything here takes the lock of the data directory, so it never interferes with a running
-//! daemon. This module does not know what rows mean: the caller passes the machine and reads its
-//! state.
+//! Everything here locks the data directory, so it never interferes with a running daemon. This module does not
+//! interpret rows: the caller passes the state machine and reads its state.
 
 mod founding;
 mod raw;

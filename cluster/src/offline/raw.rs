@@ -45,7 +45,7 @@ impl RawStore {
     /// The encoded position and membership of the last applied entry.
     ///
     /// # Errors
-    /// [`StoreError`] if it is damaged, or nothing was applied.
+    /// [`StoreError`] if it is corrupt, or nothing was applied.
     pub fn applied(&self) -> Result<Vec<u8>, StoreError> {
         let applied = self.store.read(Family::State, &keys::internal_row(GroupId::FIRST, APPLIED))?;
         applied.ok_or_else(|| StoreError::Format {

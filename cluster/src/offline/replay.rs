@@ -1,7 +1,7 @@
 //! Applies log entries without Raft: to a base backup in a scratch store, or in memory on top of a stopped node's rows.
 //!
-//! Errors are sentences for the operator. After one from [`Replay::apply`], the machine and the pending writes may be
-//! those of half an entry.
+//! Errors are messages for the operator. After an error from [`Replay::apply`], the state machine and the pending
+//! writes may reflect a partially applied entry.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
@@ -18,10 +18,10 @@ use crate::raft::snapshot::Chunk;
 use crate::store::keys::GroupId;
 use crate::store::{Overlay, Store, StoredRows, decode};
 
-/// Rows read at once.
+/// Rows read per scan.
 const PAGE: usize = 256;
 
-/// A machine and its rows.
+/// A state machine and its rows.
 pub struct Replay {
     machine: Box<dyn Machine>,
     stored: StoredRows,

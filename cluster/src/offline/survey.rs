@@ -1,7 +1,7 @@
-//! Reads every value in the store of a stopped node and reports content and faults.
+//! Reads every value in a stopped node's store and reports its contents and any corruption.
 //!
-//! Nothing on disk is changed. Invariant: a value counts as sound only after its checksum was
-//! compared, and the machine is restored only if all rows are sound.
+//! Nothing on disk is changed. Invariant: a value counts as intact only after its checksum is verified, and the state
+//! machine is restored only if all rows are intact.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -26,7 +26,7 @@ const FINDINGS_MAX: usize = 100;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// Its place: a table and key, or a part of the log.
+    /// A table and key, or a part of the log.
     pub place: String,
     pub what: String,
 }
@@ -52,7 +52,7 @@ impl TableSize {
     }
 }
 
-/// Content of a data directory.
+/// The contents of a data directory.
 #[derive(Clone, Debug)]
 pub struct StoreInspection {
     pub cluster: ClusterId,
@@ -72,16 +72,16 @@ pub struct StoreInspection {
     pub applied: Option<u64>,
     /// The voters at the last applied entry.
     pub voters: Vec<NodeNumber>,
-    /// BLAKE3 hash over all replicated rows: equal on nodes that have applied the same entries. Of kept
-    /// replies it covers only the keys.
+    /// BLAKE3 hash of all replicated rows: equal on nodes that have applied the same entries. For cached replies it
+    /// covers only the keys.
     pub rows_hash: [u8; 32],
     /// Size of each table, by name; `log` stands for the log entries.
     pub tables: BTreeMap<&'static str, TableSize>,
-    /// The first hundred faults.
+    /// The first 100 findings.
     pub findings: Vec<Finding>,
-    /// Number of all faults.
+    /// The total number of findings.
     pub wrong: usize,
-    /// True when every row is sound and the machine was restored from the rows.
+    /// Whether every row is intact and the state machine was restored from them.
     pub restored: bool,
 }
 
@@ -94,12 +94,12 @@ impl StoreInspection {
     }
 }
 
-/// Examines the data of a stopped node. Every row is passed to `is_readable`; if all are sound,
-/// `machine` is restored from them.
+/// Inspects a stopped node's data. Every row is passed to `is_readable`; if all are intact, `machine` is restored from
+/// them.
 ///
 /// # Errors
-/// [`OpenError`] when there is no identity, a daemon uses the data, or the store cannot be
-/// opened. All other faults become a [`Finding`].
+/// [`OpenError`] if there is no identity, a daemon is using the data, or the store cannot be opened. All other errors
+/// become a [`Finding`].
 pub fn inspect_store(
     data_dir: &Path,
     machine: &mut dyn Machine,
@@ -161,8 +161,7 @@ struct Surveyor<'a> {
 type RawRow = (Box<[u8]>, Box<[u8]>);
 
 impl Surveyor<'_> {
-    /// Reads the rows of a family. If the engine cannot read a block, the walk ends there and the
-    /// fault becomes a finding.
+    /// Visits the rows of a column family. An unreadable block ends the scan and becomes a finding.
     fn walk(&mut self, family: Family, mut each: impl FnMut(&mut Self, RawRow)) {
         let store = self.store.clone();
         for item in store.db().iterator_cf(store.family(family), IteratorMode::Start) {
@@ -176,7 +175,7 @@ impl Surveyor<'_> {
         }
     }
 
-    /// The value at `key`, checked and decoded. A damaged value becomes a finding.
+    /// The verified and decoded value at `key`. A corrupt value becomes a finding.
     fn single<T: serde::de::DeserializeOwned>(&mut self, family: Family, key: &[u8], what: &'static str) -> Option<T> {
         self.store.load(family, key, what).unwrap_or_else(|error| {
             self.survey.add_finding(what, error.to_string());
@@ -184,8 +183,7 @@ impl Surveyor<'_> {
         })
     }
 
-    /// Reads the data local to this node: its incarnation, and a mark of an interrupted snapshot
-    /// installation.
+    /// Checks node-local data: the incarnation, and the marker of an interrupted snapshot installation.
     fn local(&mut self) {
         let incarnations = self.single(Family::Local, keys::INCARNATION, "incarnation");
         self.survey.incarnation = incarnations.unwrap_or(0);
@@ -200,7 +198,7 @@ impl Surveyor<'_> {
         }
     }
 
-    /// Checks the log: every checksum, no gap, terms that never fall.
+    /// Checks the log for checksum errors, gaps and decreasing terms.
     fn log(&mut self) {
         let single = |which| keys::log_meta(self.group, which);
         let (vote, purged, committed) = (single(VOTE), single(PURGED), single(COMMITTED));
@@ -263,7 +261,7 @@ impl Surveyor<'_> {
         }
     }
 
-    /// Checks the rows of one family: checksums, known tables, and values this program can read.
+    /// Checks the rows of one column family for checksum errors, unknown tables and undecodable values.
     fn rows(&mut self, family: Family, is_readable: &impl Fn(Table, &[u8], &[u8]) -> bool) {
         let group = self.group.0.to_be_bytes();
         self.walk(family, |own, (key, sealed)| {
@@ -276,9 +274,10 @@ impl Surveyor<'_> {
                 Ok(value) => value,
                 Err(error) => return own.survey.add_finding(place(), error.to_string()),
             };
-            // Programs of two versions may write the same reply in two forms.
+            // Different versions may encode the same reply differently.
             let is_reply = Table::from_number(number) == Some(Table::Reply);
             for part in [&*key, if is_reply { &[] } else { &value }] {
+                // The length prefix keeps different splits of key and value from hashing alike.
                 let length = u64::try_from(part.len()).unwrap_or(u64::MAX);
                 own.hasher.update(&length.to_be_bytes());
                 own.hasher.update(part);

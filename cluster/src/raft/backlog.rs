@@ -1,9 +1,9 @@
-//! Entries that one follower gets later, together with those after them.
+//! Deferred replication to followers that are not needed for a quorum.
 //!
-//! An entry is committed when a majority has it, so the slowest followers are spare: nobody waits for
-//! their answer. While entries follow each other closely, a spare follower gets several in one
-//! request, and syncs its disk once for all of them. If an entry is not committed within
-//! [`limits::SPARE_AWAITED`], the follower is needed after all, and gets its backlog at once.
+//! An entry is committed once a majority has it, so the slowest followers are *spare*: no commit waits for their ack.
+//! Under load, a spare follower gets several entries in one request and syncs its disk once for all of them. If an
+//! entry is not committed within [`limits::SPARE_TIMEOUT`], the follower is needed after all, and its backlog is
+//! flushed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,16 +20,16 @@ use crate::limits;
 
 pub type Request = AppendEntriesRequest<Types>;
 
-/// Up to which entry each node is known to have the log on disk. Cheap to clone.
+/// Each node's match index: the last entry that it is known to have on disk. Cheap to clone.
 ///
-/// The library commits an entry a little after the answer that makes a majority. An answer that comes in between
-/// was not needed either, and only this can tell. Nothing is committed because of it.
+/// openraft commits an entry shortly after the ack that completes a majority. An ack that arrives in between was not
+/// needed either, which only these indexes can reveal. They are never used to commit anything.
 #[derive(Clone, Default)]
 pub struct MatchIndexes(Arc<Mutex<Known>>);
 
 #[derive(Default)]
 struct Known {
-    /// The voters; two sets of them while the members change.
+    /// The voter sets; two during joint consensus.
     voters: Vec<BTreeSet<NodeNumber>>,
     reached: BTreeMap<NodeNumber, u64>,
 }
@@ -54,7 +54,7 @@ impl MatchIndexes {
     }
 }
 
-/// Whether a follower is spare: a majority had an entry before its answer came. Cheap to clone.
+/// Whether a follower is spare: a majority had an entry before its ack arrived. Cheap to clone.
 #[derive(Clone, Default)]
 pub struct SpareFlag(Arc<AtomicBool>);
 
@@ -63,8 +63,8 @@ impl SpareFlag {
         self.0.load(Ordering::Relaxed)
     }
 
-    /// The follower has answered for the entries up to `last`, which were sent when the log was committed up to
-    /// `committed`. An answer for entries that were committed already says nothing about who is quicker.
+    /// Records the follower's ack of the entries up to `last`, which were sent when the commit index was `committed`.
+    /// An ack of already committed entries says nothing about which follower is faster.
     pub fn on_ack(&self, last: u64, committed: u64, after_a_majority: bool) {
         if committed < last {
             self.0.store(after_a_majority, Ordering::Relaxed);
@@ -72,12 +72,12 @@ impl SpareFlag {
     }
 }
 
-/// Requests that follow each other in the log, joined to one.
+/// Consecutive append requests, merged into one.
 pub struct Backlog {
     request: Request,
-    /// Since when the follower is behind.
+    /// When the follower fell behind.
     since: Instant,
-    /// Since when an entry of it waits for its commit.
+    /// Since when the backlog has continuously held an uncommitted entry.
     uncommitted_since: Option<Instant>,
     bytes: usize,
 }
@@ -96,7 +96,7 @@ impl Backlog {
         backlog
     }
 
-    /// Adds the request that follows.
+    /// Appends the next request.
     pub fn add(&mut self, next: Request, now: Instant) {
         self.bytes += next.entries.iter().map(weight).sum::<usize>();
         self.request.entries.extend(next.entries);
@@ -108,6 +108,7 @@ impl Backlog {
 
     pub fn deadline(&self) -> Instant {
         if self.bytes >= limits::BACKLOG_BYTES_MAX {
+            // `since` has passed, so a full backlog is flushed immediately.
             return self.since;
         }
         let late = self.since + limits::NEWS_LATE_BUSY;
@@ -115,7 +116,7 @@ impl Backlog {
         self.uncommitted_since.map_or(late, awaited)
     }
 
-    /// The one request that stands for all.
+    /// The merged request.
     pub fn into_request(self) -> Request {
         self.request
     }

@@ -1,16 +1,15 @@
-//! How a follower learns that entries are committed.
+//! Notifies a follower that entries are committed.
 //!
-//! The library makes a request without entries after each commit that no further entry follows at
-//! once. Waiting for its answer would cost as much as the entry itself, and the answer says nothing
-//! new: the library ends its requests as soon as the follower refuses one, so whatever follows the
-//! first request continues a log that the follower has accepted. So such a request is sent without
-//! waiting for an answer. The first request is always answered, because it may be a heartbeat, or
-//! may ask where the follower's log ends.
+//! openraft sends an empty append request after each commit that is not immediately followed by another entry. Waiting
+//! for its response would cost as much as the entry itself, and the response adds nothing: openraft ends the request
+//! stream as soon as the follower rejects one, so every request after the first continues a log that the follower has
+//! accepted. Such a request is therefore sent as a one-way notification. The first request always gets a response,
+//! because it may be a heartbeat or a probe for the end of the follower's log.
 //!
-//! If the follower need not act on an entry at once, it learns of the commit with a later request,
-//! or after [`limits::NEWS_LATE`]. Then it applies several entries together, which costs little
-//! more than applying one. While the log is busy, that may take [`limits::NEWS_LATE_BUSY`], and a spare
-//! follower gets the entries themselves only then (`backlog`).
+//! If the follower need not act on an entry immediately, the commit is piggybacked on a later request, or sent after
+//! [`limits::COMMIT_NOTIFY_DELAY`]. The follower then applies several entries in one batch, which costs little more
+//! than applying one. While the log is busy, the delay is [`limits::COMMIT_NOTIFY_DELAY_BUSY`], and for a spare
+//! follower the entries themselves are deferred as well (`backlog`).
 
 use futures_util::{Stream, StreamExt};
 use openraft::entry::RaftEntry;
@@ -20,26 +19,26 @@ use super::backlog::{Backlog, Request, SpareFlag};
 use super::{Entry, LogId};
 use crate::limits;
 
-/// The commits that one follower knows of, and those it has to learn of.
+/// Tracks the commit notifications sent and still owed to one follower.
 pub struct CommitNotifier<Concerns, Tell> {
-    /// True for an entry that the follower has to act on at once.
+    /// Matches entries that the follower has to act on immediately.
     concerns: Concerns,
-    /// Sends a request that needs no answer.
+    /// Sends a request without waiting for a response.
     tell: Tell,
     spare: SpareFlag,
     /// When the first request was made.
     began: Option<Instant>,
-    /// Index of the last entry that the follower has to act on at once.
+    /// Index of the last urgent entry.
     due: u64,
-    /// The commit that the follower was told last.
+    /// The last commit position sent to the follower.
     told: Option<LogId>,
-    /// A request that tells a later commit, and since when it is held back.
+    /// A deferred notification of a later commit, and when it was first deferred.
     held: Option<(Instant, Request)>,
-    /// Entries that are held back. They tell the commit too, so `held` is empty meanwhile.
+    /// Deferred entries. They carry the commit position too, so `deferred` is empty meanwhile.
     backlog: Option<Backlog>,
-    /// When the last entry came,
+    /// When the last entry arrived.
     last_entry: Option<Instant>,
-    /// and how many came before it without a lull.
+    /// Consecutive entries before it without an idle gap.
     in_a_row: u32,
 }
 
@@ -48,7 +47,6 @@ where
     Concerns: Fn(&Entry) -> bool + Send + 'static,
     Tell: Fn(&Request) + Send + 'static,
 {
-    /// Begins with a follower of which nothing is known.
     pub fn new(concerns: Concerns, tell: Tell, spare: SpareFlag) -> Self {
         Self {
             concerns,
@@ -64,7 +62,7 @@ where
         }
     }
 
-    /// Those of the `requests` that need an answer.
+    /// Yields the `requests` that need a response.
     pub fn filter<S>(self, requests: S) -> impl Stream<Item = Request> + Send + Unpin + 'static
     where
         S: Stream<Item = Request> + Send + Unpin + 'static,
@@ -83,6 +81,7 @@ where
             };
             let request = match next {
                 Ok(Some(request)) => self.pass(request, Instant::now()),
+                // openraft has already handed over the deferred entries, so they are still sent when its stream ends.
                 Ok(None) => return self.take_backlog(),
                 Err(_) => {
                     self.tell_held();
@@ -95,7 +94,7 @@ where
         }
     }
 
-    /// When the commit or the entries that are held back have to be sent.
+    /// When the deferred commit or entries must be sent.
     fn deadline(&self) -> Option<Instant> {
         let patience = if self.is_busy() { limits::NEWS_LATE_BUSY } else { limits::NEWS_LATE };
         let held = self.held.as_ref().map(|(since, _)| *since + patience);
@@ -120,7 +119,7 @@ where
     }
 
     fn note(&mut self, entries: &[Entry], now: Instant) {
-        // Also those that were committed before this follower got them.
+        // Includes entries that were committed before this follower received them.
         if let Some(entry) = entries.iter().rfind(|entry| (self.concerns)(entry)) {
             self.due = entry.index();
         }
@@ -133,8 +132,7 @@ where
         }
     }
 
-    /// Returns a request that needs an answer, if there is one now. Commits and entries are held back if
-    /// they can wait.
+    /// Returns a request that needs a response, if one is due. Defers commits and entries that can wait.
     fn pass(&mut self, mut request: Request, now: Instant) -> Option<Request> {
         let is_first = self.began.is_none();
         let began = *self.began.get_or_insert(now);
@@ -156,11 +154,14 @@ where
                 (self.tell)(&request);
             }
         } else if needs_answer && self.is_busy() && self.spare.is_set() {
+            // The backlog inherits the deferred commit's start time, so that the two delays do not add up.
             let since = self.held.take().map_or(now, |(since, _)| since);
             self.backlog = Some(Backlog::new(request, since, now));
             return None;
         } else if request.leader_commit > self.told {
             let since = self.held.take().map_or(now, |(since, _)| since);
+            // The entries are sent with the previous commit position. With the new one, the follower would apply now
+            // instead of in a later batch.
             let told = std::mem::replace(&mut request.leader_commit, self.told);
             let news = Request {
                 vote: request.vote,
@@ -199,7 +200,7 @@ mod tests {
         }
     }
 
-    /// Commits that were told without waiting for an answer.
+    /// Commit indexes sent as one-way notifications.
     type Told = Arc<Mutex<Vec<u64>>>;
 
     type Concerns = Box<dyn Fn(&Entry) -> bool + Send>;
@@ -209,7 +210,7 @@ mod tests {
         request.leader_commit.map_or(0, |id| id.index)
     }
 
-    /// For a follower that has to act at once on the entries that `concerns` names.
+    /// A notifier whose urgent entries are those matching `is_urgent`.
     fn news(concerns: fn(u64) -> bool) -> (Told, CommitNotifier<Concerns, Tell>) {
         let told = Told::default();
         let telling = told.clone();
@@ -219,8 +220,7 @@ mod tests {
         (told, CommitNotifier::new(Box::new(concerns), Box::new(tell), spare))
     }
 
-    /// For a spare follower that has all entries up to 19 of a busy log, and knows of their commit. It has
-    /// to act on entry 30.
+    /// A notifier for a spare follower that has entries up to 19 of a busy log, and their commit. Entry 30 is urgent.
     fn spare_follower(now: Instant) -> CommitNotifier<Concerns, Tell> {
         let (_, mut news) = news(|index| index == 30);
         news.pass(request(1..2, 1), now - limits::NEWS_EAGER);
@@ -232,7 +232,7 @@ mod tests {
         news
     }
 
-    /// The entry before a request, its number of entries, and the commit that it tells.
+    /// A request's previous index, entry count and commit index.
     fn shape(request: &Request) -> [u64; 3] {
         let before = request.prev_log_id.map_or(0, |id| id.index);
         [before, request.entries.len() as u64, index(request)]

@@ -1,8 +1,7 @@
-//! The log on disk. One thread gathers appends and votes, syncs them together, and then calls the
-//! callbacks.
+//! The Raft log on disk. One thread group-commits appends and votes, and then invokes the callbacks.
 //!
-//! Invariants: operations reach the disk in the order of the calls; entries can be read from the
-//! cache as soon as `append` returns; a callback is called only after the sync that covers it.
+//! Invariants: operations reach the disk in call order; entries can be read from the cache as soon as `append` returns;
+//! a callback is invoked only after the sync that covers it.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -26,9 +25,9 @@ use crate::store::keys::{self, GroupId};
 use crate::store::{Family, Store, decode, encode};
 
 pub const VOTE: u8 = b'v';
-/// Key part of the position up to which the log was purged.
+/// Log metadata key of the last purged log ID.
 pub const PURGED: u8 = b'p';
-/// Key part of the committed position.
+/// Log metadata key of the committed log ID.
 pub const COMMITTED: u8 = b'c';
 
 /// The log of one group. Cheap to clone. It is also its own reader.
@@ -99,8 +98,8 @@ impl Cache {
 enum Operation {
     Append {
         entries: Vec<(u64, Vec<u8>)>,
-        /// The committed position. It has no write of its own, because the log thread would be
-        /// woken once more for each entry.
+        /// The commit position. It is piggybacked because a separate write would wake the log thread once more per
+        /// entry.
         committed: Option<LogId>,
         callback: IOFlushed<Types>,
     },
@@ -135,6 +134,7 @@ impl LogStore {
         let committed: Option<Option<LogId>> =
             store.load(Family::Raft, &keys::log_meta(group, COMMITTED), "committed position")?;
         let purged = store.load(Family::Raft, &keys::log_meta(group, PURGED), "purged position")?;
+        // A fully purged log has no entries, but still ends at the purged position.
         let last = last_entry(&store, group)?.map(|entry| entry.log_id()).max(purged);
         let bytes = store.live_bytes(Family::Raft);
         let state = State {
@@ -169,7 +169,7 @@ impl LogStore {
         self.shared.state.lock().flushed
     }
 
-    /// The entry up to which the log has been deleted; 0 when it still has its beginning.
+    /// The last purged index; 0 if nothing has been purged.
     pub fn purged(&self) -> u64 {
         self.shared.state.lock().purged.map_or(0, |id| id.index)
     }
@@ -184,7 +184,7 @@ impl LogStore {
         self.shared.state.lock().size.written
     }
 
-    /// The entry up to which the log is to be deleted because it has grown too large.
+    /// The index to purge up to, if the log has grown too large.
     pub fn purge_target(&self) -> Option<u64> {
         self.shared.state.lock().size.purge_target()
     }
@@ -193,6 +193,8 @@ impl LogStore {
     /// of the log.
     pub fn positions(&self) -> (Option<Vote>, Option<LogId>, Option<LogId>) {
         let state = self.shared.state.lock();
+        // The commit index can be ahead of this node's disk. Reporting an unsynced entry would look like data loss
+        // after a crash.
         let committed = state.committed.filter(|id| id.index <= state.flushed);
         (state.vote, committed, state.last)
     }
@@ -215,8 +217,7 @@ impl Shared {
         }
     }
 
-    /// Writes the gathered operations as one batch, syncs it if any of them needs that, and
-    /// answers the callers.
+    /// Writes the operations as one batch, syncs it if any of them requires it, and completes their callbacks.
     fn write(&self, operations: Vec<Operation>) {
         let bytes: usize = operations.iter().map(Operation::entry_bytes).sum();
         let mut batch = WriteBatch::with_capacity_bytes(bytes + limits::BATCH_POSITION_BYTES);
@@ -277,6 +278,7 @@ impl Shared {
                 let end = keys::log(self.group, upto.index + 1);
                 batch.delete_range_cf(family, keys::log(self.group, 0), end);
                 store.put(batch, Family::Raft, &single(PURGED), &encode(upto));
+                // No sync is needed: if a crash loses the purge, the entries merely remain.
                 false
             }
         }
@@ -296,6 +298,7 @@ impl Shared {
         }
         let mut left = bytes_max;
         let mut fits = |bytes: usize, first: bool| {
+            // The first entry is always returned, or one that exceeds the limit would block replication forever.
             let fits = first || bytes <= left;
             left = left.saturating_sub(bytes);
             fits
@@ -390,13 +393,14 @@ impl RaftLogStorage<Types> for LogStore {
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
         let vote = *vote;
         self.ask(|done| Operation::Vote { vote, done }).await?;
+        // Published only after the sync, so that peers never record a vote that a crash could lose.
         self.shared.state.lock().vote = Some(vote);
         Ok(())
     }
 
-    /// Only notes the position. It reaches the disk with the next entries, behind those it covers.
-    /// A stop may lose it. Then the applied position, which the rows contain, usually says the same;
-    /// entries behind both are in the log, and are committed again.
+    /// Records the position in memory only. It is persisted with the next append, after the entries it covers, so a
+    /// crash may lose it. The applied position stored with the rows then usually provides the same information; entries
+    /// beyond both are still in the log and are committed again.
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
         self.shared.state.lock().committed = committed;
         Ok(())

@@ -1,10 +1,9 @@
-//! Applies the log on a thread of its own, with one write batch per call.
+//! Applies the log on a dedicated thread, with one write batch per call.
 //!
-//! The thread owns the [`Machine`]; the library reaches it through [`Applier`]. Rows and applied
-//! position are written in one unsynced batch: if a power cut loses it, its entries are applied
-//! again from the log. Entries that change only rows which nobody else reads
-//! ([`Machine::is_private`]) are held back, and share the batch of later ones. Invariant: `published`
-//! and all replies come after the write of every other row, never before it.
+//! The thread owns the [`Machine`]; openraft reaches it through [`Applier`]. Rows and applied position are written in
+//! one unsynced batch: if a power failure loses it, its entries are replayed from the log. Entries that change only
+//! private rows ([`Machine::is_private`]) are buffered and written with a later batch. Invariant: `on_published` and
+//! all replies follow the write of every non-private row.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -34,7 +33,7 @@ use crate::store::{Family, Overlay, Store, StoredRows, decode, encode};
 
 pub const APPLIED: &[u8] = b"applied";
 
-/// The position up to which the rows are up to date.
+/// The last applied log ID, and the membership as of that entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Applied")]
 pub struct AppliedPosition {
@@ -43,13 +42,13 @@ pub struct AppliedPosition {
 }
 
 impl AppliedPosition {
-    /// Converts this into the description of a snapshot.
+    /// Converts this into snapshot metadata.
     pub fn meta(self) -> SnapshotMeta {
         SnapshotMeta { last_log_id: self.log_id, last_membership: self.membership }
     }
 }
 
-/// A mark that is written and synced before the installation of a snapshot changes any row.
+/// A marker that is synced to disk before a snapshot installation changes any row.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename = "Installing")]
 pub struct InstallMarker {
@@ -61,33 +60,32 @@ pub struct InstallMarker {
     pub file: PathBuf,
 }
 
-/// Counters the apply thread keeps for the daemon.
+/// The apply thread's counters.
 #[derive(Debug, Default)]
 pub struct ApplyStats {
     pub entries: AtomicU64,
     pub proposals: AtomicU64,
     pub installed: AtomicU64,
-    /// Snapshots whose installation has begun.
     pub begun: AtomicU64,
 }
 
-/// Information from the apply thread for the rest of the node.
+/// State that the apply thread publishes to the rest of the node.
 #[derive(Clone, SmartDefault)]
 pub struct ApplyOutputs {
     #[default(Arc::new(watch::Sender::new(0)))]
     pub applied: Arc<watch::Sender<u64>>,
     /// See [`crate::Cluster::journal_head`].
     pub journal_head: watch::Sender<u64>,
-    /// The leader that appended this entry.
+    /// The leader that appended the last applied entry.
     pub last_applied_leader: Arc<Mutex<Option<LeaderId>>>,
     /// Cluster time, which never falls behind the applied entries.
     pub clock: Arc<ClusterClock>,
     pub figures: Arc<ApplyStats>,
-    /// The unsupported feature level at which applying ended.
+    /// The unsupported feature level that halted apply.
     pub beyond: Arc<OnceLock<u32>>,
 }
 
-/// Replies of applied entries. They go back to the library's thread together, which wakes it once.
+/// Replies for applied entries. They are returned to the Raft thread together, so that it is woken only once.
 type Answers = Vec<(ApplyResponder<Types>, Replies)>;
 
 enum Ask {
@@ -102,11 +100,11 @@ enum Ask {
         done: oneshot::Sender<io::Result<()>>,
     },
     Hash(oneshot::Sender<(u64, [u8; 16])>),
-    /// Write the entries that are held back.
+    /// Flushes the buffered entries.
     Write(oneshot::Sender<Result<(), StoreError>>),
 }
 
-/// The library's handle on the apply thread.
+/// openraft's handle to the apply thread.
 #[derive(Clone)]
 pub struct Applier {
     asks: mpsc::Sender<Ask>,
@@ -127,6 +125,7 @@ impl Applier {
     ) -> Result<Self, StoreError> {
         let rows = StoredRows::new(store.clone(), group);
         let tables = journal_tables.iter().copied();
+        // Private tables are left out, because no reader outside the state machine needs their latest rows.
         let journal = JournalWriter::new(store.clone(), tables.filter(|table| !machine.is_private(*table)))?;
         let mut worker = Worker {
             store: store.clone(),
@@ -148,7 +147,7 @@ impl Applier {
         Ok(Self { asks, store, group })
     }
 
-    /// The machine's state hash with its log index.
+    /// The state machine's hash with its log index.
     pub async fn state_hash(&self) -> Option<(u64, [u8; 16])> {
         self.ask(Ask::Hash).await.ok()
     }
@@ -160,8 +159,9 @@ impl Applier {
         answer.await.map_err(|_| closed())
     }
 
-    /// Fixes a view of the rows of all entries that are applied, and reads their position.
+    /// Pins a view of the rows of all applied entries, and returns its position.
     pub async fn view(&self) -> Result<(SnapshotMeta, PinnedView), StoreError> {
+        // Buffered entries exist only in the overlay, and a view without them would lag behind the applied position.
         let written = self.ask(Ask::Write).await;
         written.map_err(|_| StoreError::Closed)??;
         PinnedView::take(self.store.clone(), self.group).await
@@ -184,7 +184,7 @@ struct Worker {
     rows: StoredRows,
     journal: JournalWriter,
     applied: AppliedPosition,
-    /// Entries that are applied, and whose rows are only in `overlay`.
+    /// Applied entries whose rows are still only in `overlay`.
     held: u64,
     data_dir: PathBuf,
     outputs: ApplyOutputs,
@@ -193,7 +193,7 @@ struct Worker {
 impl Worker {
     fn run(mut self, mut inbox: mpsc::Receiver<Ask>) {
         while let Some(ask) = inbox.blocking_recv() {
-            // If the caller is gone, nobody needs the answer.
+            // Send errors are ignored: they mean that the caller is gone.
             match ask {
                 Ask::Position(tell) => drop(tell.send(self.applied.clone())),
                 Ask::Apply { entries, done } => {
@@ -244,7 +244,7 @@ impl Worker {
         self.outputs.applied.send_replace(index);
     }
 
-    /// Ends applying before proposals that this program does not support.
+    /// Halts apply before proposals that this build does not support.
     fn check_level(&self, proposals: &[Proposal]) -> Result<(), StoreError> {
         match self.machine.unsupported_level(proposals) {
             Some(level) => Err(StoreError::Beyond(*self.outputs.beyond.get_or_init(|| level))),
@@ -252,7 +252,7 @@ impl Worker {
         }
     }
 
-    /// Reports a fault before agreement ends because of it, so that the true cause is shown.
+    /// Latches the error before it stops Raft, so that the root cause is reported.
     fn note_fault(&self, error: Option<&StoreError>) {
         if let Some(error) = error
             && !matches!(error, StoreError::Beyond(_))
@@ -285,7 +285,7 @@ impl Worker {
             let replies = match self.apply_entry(&entry, &mut batch) {
                 Ok(replies) => replies,
                 Err(error @ StoreError::Beyond(_)) => {
-                    // Entries before this one are applied. A newer program continues from there.
+                    // Earlier entries remain applied. A newer build resumes from here.
                     ended = Err(error);
                     break;
                 }
@@ -298,9 +298,10 @@ impl Worker {
                 answers.push((responder, replies));
             }
         }
-        // A damaged row was read while applying, so nothing of this batch may be kept.
+        // If a corrupt row was read during apply, the whole batch must be discarded.
         self.check_fault()?;
         self.held += count;
+        // Only the overlay can be buffered. An internal command writes to `batch`, which would be lost.
         if !(is_ordinary && ended.is_ok() && self.may_hold()) {
             self.write(batch)?;
         }
@@ -312,7 +313,7 @@ impl Worker {
         ended
     }
 
-    /// True if nobody needs the rows that are not written yet, and they are not many.
+    /// Whether the unwritten rows are all private and within the buffer limits.
     fn may_hold(&self) -> bool {
         let mut tables = self.overlay.tables().iter();
         self.held < limits::HELD_ENTRIES_MAX
@@ -325,7 +326,7 @@ impl Worker {
         if self.held == 0 {
             return Ok(());
         }
-        // After a fault the rows in memory may be those of half an entry.
+        // After an error, the overlay may hold a partially applied entry.
         self.check_fault()?;
         let result = self.write(WriteBatch::default());
         self.note_fault(result.as_ref().err());
@@ -334,7 +335,7 @@ impl Worker {
 
     /// Writes `batch` together with the rows of all applied entries and their position.
     fn write(&mut self, mut batch: WriteBatch) -> Result<(), StoreError> {
-        // A batch that grows is copied again and again, each time to memory that the kernel has to find.
+        // Preallocate: a growing batch is reallocated repeatedly, each time into fresh pages.
         if batch.is_empty() {
             let bytes = self.overlay.bytes() + limits::BATCH_POSITION_BYTES;
             batch = WriteBatch::with_capacity_bytes(bytes);
@@ -370,8 +371,8 @@ impl Worker {
                 Ok(Replies { replies, own: None })
             }
             Payload::Own { stamp_ms, command } => {
-                // Commands of the cluster itself are rare. Each reads rows that earlier entries
-                // of this batch wrote, so write those first.
+                // Internal commands are rare, and read rows that earlier entries of this batch wrote, so write those
+                // first.
                 self.store.write(std::mem::take(batch), false)?;
                 let members = self.applied.membership.nodes().map(|(node, _)| *node).collect();
                 let reply = admission::apply(&self.store, self.group, batch, *stamp_ms, command, &members)?;
@@ -382,7 +383,7 @@ impl Worker {
 
     /// Stores the rows of a snapshot in a synced file, then installs them from there.
     fn receive(&mut self, meta: SnapshotMeta, rows: SnapshotRows) -> Result<(), StoreError> {
-        // Rows that are held back must not be written over those of the snapshot.
+        // Buffered rows must not overwrite those of the snapshot.
         self.write_held()?;
         let at = StoreError::at(&self.data_dir);
         let file = match rows {
@@ -409,7 +410,7 @@ impl Worker {
         Ok(())
     }
 
-    /// Finishes an installation that a stop of the node interrupted.
+    /// Completes an installation that a shutdown or crash interrupted.
     fn resume_installation(&mut self) -> Result<(), StoreError> {
         let Some(value) = self.store.read(Family::Local, keys::INSTALLING)? else {
             return Ok(());
@@ -417,13 +418,13 @@ impl Worker {
         let marker: InstallMarker = decode("snapshot installation marker", &value)?;
         let path = self.data_dir.join(&marker.file);
         tracing::warn!(path = %path.display(), "resuming an interrupted snapshot installation");
+        // The file's hash is checked only at its end, so verify it before `install` writes any of its rows.
         SnapshotReader::verify(&path).map_err(|source| StoreError::File { path, source })?;
         self.install(marker)
     }
 
-    /// Replaces all replicated rows by those in the file. It can be interrupted and restarted at
-    /// any step, because the mark is deleted last, in one synced batch with the new applied
-    /// position.
+    /// Replaces all replicated rows with those in the file. It can be interrupted and restarted at any step, because
+    /// the marker is deleted last, in one synced batch with the new applied position.
     fn install(&mut self, marker: InstallMarker) -> Result<(), StoreError> {
         let path = self.data_dir.join(&marker.file);
         let at = StoreError::at(&path);
@@ -451,7 +452,7 @@ impl Worker {
         let key = keys::internal_row(self.group, APPLIED);
         self.store.put(&mut batch, Family::State, &key, &encode(&applied));
         for family in [Family::Crm, Family::CrmIdx] {
-            // The rows from before cannot be read any more, but they are still on the disk.
+            // The old rows are no longer readable, but are still on disk.
             let noted = keys::wipe_marker(family, &[]);
             self.store.put(&mut batch, Family::Local, &noted, &[]);
         }
@@ -459,18 +460,18 @@ impl Worker {
         batch.delete_cf(self.store.family(Family::Local), keys::INSTALLING);
         self.store.write(batch, true)?;
         self.store.bump_secrets_version();
-        // The rows are complete now; if the file cannot be deleted, that does no harm.
+        // The rows are complete, so a leftover file is harmless.
         let _ = std::fs::remove_file(&path);
         Ok(())
     }
 }
 
-/// True if the entry has commands for the machine; others concern the cluster itself.
+/// Whether the entry carries state machine commands.
 fn is_of_machine(entry: &Entry) -> bool {
     matches!(&entry.payload, EntryPayload::Normal(data) if matches!(*data.0, Payload::Batch { .. }))
 }
 
-/// Ends the process at a named step if a test asks for it through the environment. Debug builds only.
+/// Aborts the process at a named step if a test requests it through the environment. Debug builds only.
 fn crash_point(name: &str) {
     if cfg!(debug_assertions) && std::env::var("STROWGER_CRASH_POINT").is_ok_and(|wanted| wanted == name) {
         tracing::error!(name, "aborting at a crash point");
@@ -478,7 +479,7 @@ fn crash_point(name: &str) {
     }
 }
 
-/// "Builds" a snapshot. The rows already are one, so only their position is noted.
+/// The rows already are the snapshot, so building one only pins their position.
 pub struct Builder(Applier);
 
 impl RaftSnapshotBuilder<Types> for Builder {
@@ -502,6 +503,7 @@ impl RaftStateMachine<Types> for Applier {
     where
         Strm: Stream<Item = Result<EntryResponder<Types>, io::Error>> + Unpin + OptionalSend,
     {
+        // Batches are bounded, so that a long replay does not accumulate all its rows in one write.
         let mut ended = false;
         while !ended {
             let mut gathered = Vec::new();
@@ -517,6 +519,7 @@ impl RaftStateMachine<Types> for Applier {
             if !gathered.is_empty() {
                 let applying = self.ask(|done| Ask::Apply { entries: gathered, done });
                 let (answers, result) = applying.await?;
+                // Entries that were written before an error still get their replies.
                 for (responder, replies) in answers {
                     responder.send(replies);
                 }

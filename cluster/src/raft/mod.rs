@@ -1,5 +1,5 @@
-//! Everything that uses the Raft library. No other folder names it, so that it can be upgraded or
-//! replaced and then checked with our own fault tests.
+//! The openraft integration. It is confined to this module, so that the library can be upgraded or replaced and then
+//! verified with our own fault injection tests.
 
 pub mod backlog;
 mod commit_notify;
@@ -32,13 +32,13 @@ openraft::declare_raft_types!(
 );
 
 pub type Raft = openraft::Raft<Types, machine::Applier>;
-/// Term and node of a leader.
+/// A leader's term and node ID.
 pub type LeaderId = openraft::impls::leader_id_adv::LeaderId<u64, NodeNumber>;
 /// Position in the log.
 pub type LogId = openraft::LogId<LeaderId>;
 pub type Vote = openraft::Vote<LeaderId>;
 pub type Entry = openraft::type_config::alias::EntryOf<Types>;
-/// Members and the position they were set at.
+/// A membership and the log ID at which it took effect.
 pub type StoredMembership = openraft::type_config::alias::StoredMembershipOf<Types>;
 pub type SnapshotMeta = openraft::type_config::alias::SnapshotMetaOf<Types>;
 /// A snapshot with its rows.
@@ -67,13 +67,13 @@ impl fmt::Display for EntryData {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Payload {
-    /// Commands of the machine.
+    /// State machine commands.
     Batch {
         /// The leader's log clock, in ms.
         stamp_ms: u64,
         proposals: Vec<Proposal>,
     },
-    /// A command of the cluster itself.
+    /// An internal command.
     Own {
         /// Cluster time, in ms since 1970 UTC.
         stamp_ms: u64,
@@ -81,7 +81,7 @@ pub enum Payload {
     },
 }
 
-/// Commands of the cluster itself, applied before the machine sees anything.
+/// Commands that the cluster layer applies itself; the state machine never sees them.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "OwnCommand")]
 pub enum InternalCommand {
@@ -93,15 +93,15 @@ pub enum InternalCommand {
         /// Time of expiry, ms since 1970 UTC.
         expires_ms: u64,
     },
-    /// Uses a join token.
+    /// Redeems a join token.
     Admit {
         secret_hash: [u8; 32],
-        /// Hash of the newcomer's key, so that a repeated request gets the same answer.
+        /// Hash of the joining node's key, which makes retries idempotent.
         key_hash: [u8; 32],
-        /// The number the newcomer wants; `None` leaves the choice to the token.
+        /// The requested node number; `None` leaves the choice to the token.
         node: Option<NodeNumber>,
     },
-    /// Notes that a node was removed and may not return with its old certificate.
+    /// Records that a node was removed and may not return with its old certificate.
     Remove { node: NodeNumber },
 }
 
@@ -121,25 +121,24 @@ impl fmt::Debug for InternalCommand {
 #[serde(rename = "OwnReply")]
 pub enum InternalReply {
     Done,
-    /// The newcomer is admitted under this number.
+    /// The joining node is admitted with this number.
     Admitted(NodeNumber),
-    /// The token is not known.
     Wrong,
     Used,
     Expired,
     NodeTaken(NodeNumber),
     /// The token is for the node with this number.
     OtherNode(NodeNumber),
-    /// Too many tokens are open.
+    /// Too many tokens are outstanding.
     TooMany,
 }
 
 /// The results of applying an entry, one for each proposal.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Replies {
-    /// Replies of the machine, in order.
+    /// The state machine's replies, in order.
     pub replies: Vec<Vec<u8>>,
-    /// Answer to a command of the cluster itself.
+    /// The reply to an internal command.
     pub own: Option<InternalReply>,
 }
 
@@ -156,10 +155,10 @@ fn weight(entry: &Entry) -> usize {
     }
 }
 
-/// The library's settings for `config`.
+/// The openraft configuration for `config`.
 ///
 /// # Errors
-/// A sentence when the timings contradict each other.
+/// A message if the timings are inconsistent.
 pub fn settings(config: &ClusterConfig) -> Result<Arc<openraft::Config>, String> {
     let ms = |duration: std::time::Duration| u64::try_from(duration.as_millis()).expect("configured times are short");
     let settings = openraft::Config {

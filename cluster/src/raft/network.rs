@@ -1,5 +1,5 @@
-//! Sends the library's requests over our transport. We set the deadlines, so a follower that
-//! hangs costs Raft nothing but the wait it asked for.
+//! Sends openraft's RPCs over our transport. We enforce the deadlines, so a hung follower delays Raft by no more than
+//! the requested timeout.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -32,12 +32,12 @@ use crate::liveness::election::Position;
 use crate::transport::Transport;
 use crate::transport::wire::{self, StreamKind};
 
-/// Makes clients for the library.
+/// openraft's client factory.
 #[derive(Clone)]
 pub struct Network {
     pub node: NodeNumber,
     pub transport: Arc<Transport>,
-    /// Tells how far the log is committed.
+    /// Supplies the commit index.
     pub log: LogStore,
     /// Shared by the clients of all peers.
     pub answers: MatchIndexes,
@@ -51,7 +51,7 @@ pub struct PeerClient {
     spare: SpareFlag,
 }
 
-/// The answers to a stream of requests.
+/// The responses to a stream of append requests.
 type Appended<'a> = BoxStream<'a, Result<AppendResult<Types>, RPCError<Types>>>;
 
 /// First frame of a snapshot stream.
@@ -67,7 +67,7 @@ impl RaftNetworkFactory<Types> for Network {
 
     async fn new_client(&mut self, target: NodeNumber, peer: &Peer) -> PeerClient {
         self.transport.set_address(target, &peer.address);
-        // Another leader may have replaced entries that it had.
+        // Another leader may have overwritten this peer's entries.
         self.answers.record(target, 0);
         PeerClient { network: self.clone(), target, spare: SpareFlag::default() }
     }
@@ -121,8 +121,8 @@ impl PeerClient {
         let hash = *hasher.finalize().as_bytes();
         wire::send_frame(&mut send, &hash).await.map_err(|error| broken(&error))?;
         send.finish().map_err(|error| broken(&error))?;
-        // Installing takes longer the more rows there are. If the peer dies, the idle timeout of
-        // the connection ends this wait.
+        // No timeout, since installation time grows with the row count. If the peer crashes, the connection's idle
+        // timeout ends this wait.
         let answer = wire::read_response(&mut receive).await.map_err(|error| broken(&error))?;
         strowger_port::encoding::decode(&answer).map_err(|error| broken(&error))
     }
@@ -180,6 +180,7 @@ impl RaftNetworkV2<Types> for PeerClient {
         let answer = asked.await?;
         if let Some(last) = rpc.entries.last().map(RaftEntry::index) {
             self.network.answers.record(self.network.node, self.network.log.flushed());
+            // Evaluated before this ack is recorded, so that it shows whether a majority existed without this follower.
             let is_late = self.network.log.committed() >= last || self.network.answers.has_majority(last);
             self.spare.on_ack(last, before, is_late);
             if matches!(answer, AppendEntriesResponse::Success) {

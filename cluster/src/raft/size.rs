@@ -1,5 +1,5 @@
-//! Keeps the log small in bytes. The library counts its entries; but entries can be large, and a
-//! disk that they fill ends the node.
+//! Bounds the log's size in bytes. openraft limits only the entry count, but entries can be large, and a full disk
+//! takes the node down.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -8,19 +8,19 @@ use crate::beat;
 use crate::core::Core;
 use crate::limits;
 
-/// The bytes of the log, noted every few megabytes.
+/// Tracks the log's size, with a mark every few megabytes.
 #[derive(Debug, Default)]
 pub struct LogSize {
-    /// Bytes written since the log was opened, and those that were there before.
+    /// The size when the log was opened, plus the bytes written since.
     pub(super) written: u64,
-    /// How many of them are deleted.
+    /// How many of those bytes have been purged.
     deleted: u64,
-    /// An entry, and the bytes written up to it.
+    /// (entry index, bytes written up to it).
     marks: VecDeque<(u64, u64)>,
 }
 
 impl LogSize {
-    /// A log with the entries after `purged` up to `last`. Each counts as much as the others.
+    /// A log with the entries after `purged` up to `last`, which are assumed to be of equal size.
     pub fn new(purged: u64, last: u64, bytes: u64) -> Self {
         let kept = bytes.min(limits::LOG_BYTES_KEPT);
         let entries = u128::from(last.saturating_sub(purged));
@@ -37,7 +37,6 @@ impl LogSize {
         }
     }
 
-    /// The entries up to here were deleted.
     pub fn delete(&mut self, upto: u64) {
         while let Some((index, written)) = self.marks.front().copied()
             && index <= upto
@@ -47,7 +46,7 @@ impl LogSize {
         }
     }
 
-    /// The entry up to which the log is to be deleted; `None` while it is small enough.
+    /// The index to purge up to; `None` while the log is within its limit.
     pub fn purge_target(&self) -> Option<u64> {
         if self.written - self.deleted <= limits::LOG_BYTES_MAX {
             return None;
@@ -58,7 +57,7 @@ impl LogSize {
     }
 }
 
-/// Deletes the oldest part of a log that is too large, after a snapshot that covers it.
+/// Purges the oldest part of an oversized log, after a snapshot that covers it.
 pub async fn enforce_limit(core: Arc<Core>) {
     let mut pause = beat::aligned_interval(limits::LOG_LOOK);
     while core.next_tick(&mut pause).await {
@@ -66,7 +65,7 @@ pub async fn enforce_limit(core: Arc<Core>) {
             continue;
         };
         let trigger = core.raft.trigger();
-        // Entries that no snapshot covers yet are left for the next turn.
+        // Entries that no snapshot covers yet are left for the next tick.
         let deleted = match trigger.snapshot().await {
             Ok(()) => trigger.purge_log(upto).await,
             failed => failed,

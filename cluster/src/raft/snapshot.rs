@@ -1,9 +1,8 @@
-//! Snapshots: a fixed view of the rows on the sending node, a checked file on the receiving one.
+//! Snapshots: a pinned view of the rows on the sender, and a checksummed file on the receiver.
 //!
-//! The rows on disk already are the snapshot, so building one costs nothing. When a peer needs
-//! it, a thread takes a RocksDB snapshot and reads it in chunks of limited size. The receiver
-//! writes the chunks to a file, syncs it and installs from it, so that an interrupted
-//! installation can start again from the file. Sending is in `raft::network`, installing in
+//! The rows on disk already are the snapshot, so building one is free. When a peer needs it, a thread takes a RocksDB
+//! snapshot and reads it in bounded chunks. The receiver writes the chunks to a file, syncs it and installs from it, so
+//! that an interrupted installation can restart from the file. Sending is in `raft::network`, installing in
 //! `raft::machine`.
 
 use std::fs::File;
@@ -23,7 +22,7 @@ use crate::limits;
 use crate::store::keys::{self, GroupId};
 use crate::store::{Family, Store, decode, verify_checksum};
 
-/// Some rows of one family: raw keys, and values without checksums.
+/// A batch of rows from one column family: raw keys, and values without checksums.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Chunk {
     pub family: Family,
@@ -34,23 +33,22 @@ pub struct Chunk {
 /// The rows of a snapshot.
 #[derive(Debug)]
 pub enum SnapshotRows {
-    /// A fixed view of our own rows.
+    /// A view of the local rows.
     Pinned(PinnedView),
     /// A file received from the leader, complete and synced.
     Staged(PathBuf),
 }
 
-/// A fixed view of the rows. A thread holds it until this is dropped.
+/// A point-in-time view of the rows. A thread holds it until this is dropped.
 #[derive(Debug)]
 pub struct PinnedView {
     asks: mpsc::Sender<Ask>,
 }
 
-/// A request for the next chunk.
 type Ask = oneshot::Sender<Result<Option<Chunk>, StoreError>>;
 
 impl PinnedView {
-    /// Fixes a view of the present rows and reads their position.
+    /// Pins a view of the current rows, and returns its position.
     pub async fn take(store: Arc<Store>, group: GroupId) -> Result<(SnapshotMeta, Self), StoreError> {
         let (asks, inbox) = mpsc::channel(1);
         let (tell, covered) = oneshot::channel();
@@ -60,7 +58,7 @@ impl PinnedView {
         Ok((meta, Self { asks }))
     }
 
-    /// The next rows; `None` at the end.
+    /// The next chunk; `None` at the end.
     pub async fn next(&mut self) -> Result<Option<Chunk>, StoreError> {
         let (tell, answer) = oneshot::channel();
         self.asks.send(tell).await.map_err(|_| StoreError::Closed)?;
@@ -77,13 +75,12 @@ impl PinnedView {
 
 type Covered = Result<SnapshotMeta, StoreError>;
 
-/// Holds a RocksDB snapshot on its stack and answers requests for rows.
+/// Holds a RocksDB snapshot on its stack and serves chunk requests.
 fn hold(store: &Store, group: GroupId, tell: oneshot::Sender<Covered>, mut inbox: mpsc::Receiver<Ask>) {
     let view = store.db().snapshot();
     let key = keys::internal_row(group, super::machine::APPLIED);
     let covered = || -> Covered {
-        // The mark is deleted together with the last change. As long as it exists, the rows are a
-        // mixture of two positions.
+        // The marker is deleted together with the last write. While it exists, the rows are a mix of two positions.
         if view.get_cf(store.family(Family::Local), keys::INSTALLING)?.is_some() {
             return Err(StoreError::Format { what: "the rows", why: "a snapshot is being installed".to_owned() });
         }
@@ -116,6 +113,7 @@ fn hold(store: &Store, group: GroupId, tell: oneshot::Sender<Covered>, mut inbox
                 }
                 Ok(rows) => {
                     at = rows.last().map(|(key, _)| {
+                        // Appending a zero byte gives the smallest key after the last one sent.
                         let mut past = key.clone();
                         past.push(0);
                         (family, past)
@@ -181,13 +179,13 @@ impl SnapshotWriter {
         Ok(())
     }
 
-    /// Ends the file and syncs it.
+    /// Finishes and syncs the file.
     pub fn finish(mut self) -> io::Result<PathBuf> {
         self.file.write_all(&0u32.to_be_bytes())?;
         self.file.write_all(self.hasher.finalize().as_bytes())?;
         self.file.flush()?;
         self.file.get_ref().sync_all()?;
-        // The marker of an installation relies on this file, so its name must survive a power failure too.
+        // The installation marker refers to this file, so its directory entry must be durable too.
         if let Some(dir) = std::path::absolute(&self.path)?.parent() {
             File::open(dir)?.sync_all()?;
         }
@@ -213,13 +211,13 @@ impl SnapshotReader {
     /// The next chunk; `None` at the end.
     ///
     /// # Errors
-    /// The system's error, or `InvalidData` when the file is damaged.
+    /// An I/O error, or `InvalidData` if the file is corrupt.
     pub fn next(&mut self) -> io::Result<Option<Chunk>> {
         let decode = |bytes: Vec<u8>| strowger_port::encoding::decode(&bytes).map_err(|_| damaged());
         self.next_encoded()?.map(decode).transpose()
     }
 
-    /// The same without decoding the chunk.
+    /// Like [`Self::next`], without decoding the chunk.
     pub fn next_encoded(&mut self) -> io::Result<Option<Vec<u8>>> {
         let mut length = [0; 4];
         self.file.read_exact(&mut length)?;
@@ -229,6 +227,7 @@ impl SnapshotReader {
             self.file.read_exact(&mut hash)?;
             return if self.hasher.finalize() == hash { Ok(None) } else { Err(damaged()) };
         }
+        // A corrupt length must not cause a huge allocation before the hash can be checked.
         if length > limits::RPC_BYTES_MAX {
             return Err(damaged());
         }

@@ -1,4 +1,4 @@
-//! Runs the library's own conformance tests on our storage.
+//! Runs openraft's conformance suite on our storage.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,13 +32,12 @@ impl Machine for Mute {
     }
 }
 
-/// Remembers the threads that hold the stores it opened.
+/// Tracks the threads that hold the stores it opened.
 #[derive(Default)]
 struct Builder(Mutex<Vec<Arc<Threads>>>);
 
 impl Builder {
-    /// Waits until every store is closed, because the engine must not be in use when the process
-    /// ends.
+    /// Waits until every store is closed, because RocksDB must not be in use at process exit.
     fn closed(&self) {
         for threads in self.0.lock().drain(..) {
             assert!(threads.join(Duration::from_secs(60)), "a store stays open");
@@ -65,8 +64,7 @@ impl StoreBuilder<Types, LogStore, Applier, tempfile::TempDir> for Builder {
     }
 }
 
-/// After entries were replaced, the new ones are not on disk yet. A peer must not be told that
-/// they are.
+/// Replacement entries are not yet on disk, and must not be reported to a peer as durable.
 #[tokio::test(flavor = "multi_thread")]
 async fn replaced_entries_are_not_reported_as_on_disk() {
     let builder = Builder::default();

@@ -1,12 +1,12 @@
-//! Replaces the store of a stopped node with a snapshot of the leader's. The node stays a member, so it must not
-//! forget what it promised:
+//! Replaces a stopped node's store with a snapshot of the leader's. The node stays a member, so its Raft promises must
+//! be preserved:
 //!
-//! - **Entries.** The leader commits a barrier without this node, and takes the snapshot after it. The snapshot thus has
-//!   every entry that this node's acknowledgement can have helped to commit.
-//! - **Its vote.** A candidate stores its own vote before it asks for others. So the highest vote of all other voters is
-//!   at least as high as any that this node granted. If a voter is unreachable, the old store must supply the vote.
+//! - **Entries.** The leader commits a barrier without this node, and takes the snapshot after it. The snapshot thus
+//!   has every entry that this node's acknowledgement can have helped to commit.
+//! - **Its vote.** A candidate stores its own vote before it requests others. So the highest vote of all other voters
+//!   is at least as high as any that this node granted. If a voter is unreachable, the old store must supply the vote.
 //!
-//! The old store is untouched until the new one is complete, and the next start runs the usual amnesia check.
+//! The old store is untouched until the new one is complete, and the next start runs the normal amnesia check.
 
 mod peers;
 pub(crate) mod source;
@@ -54,7 +54,7 @@ pub struct Progress {
     pub index: u64,
     /// Rows copied, including those of an interrupted run.
     pub rows: u64,
-    /// An estimate of all rows.
+    /// The estimated row count.
     pub total: u64,
 }
 
@@ -110,6 +110,7 @@ impl Repair<'_> {
                 let snapshot: RepairSnapshot = begun.map_err(|error| RepairError::NoSource(error.to_string()))?;
                 let starts = identity::incarnations(data_dir).map_err(OpenError::from)?;
                 let voters = snapshot.applied.membership.voter_ids().filter(|voter| *voter != peers.node);
+                // Probed again after the barrier, so that the votes are no older than the snapshot.
                 let promises = promises(&peers.probe().await, voters, salvage, starts)?;
                 NewStore::create(data_dir, leader, snapshot, promises)?
             }
@@ -117,6 +118,7 @@ impl Repair<'_> {
         self.copy(peers, &mut store).await?;
         let checked = (self.check)(&store.rows());
         if let Err(why) = checked {
+            // A rejected copy must not be resumed by the next run.
             drop(store);
             discard(data_dir)?;
             return Err(RepairError::NoSource(why));
@@ -141,7 +143,7 @@ impl Repair<'_> {
     }
 }
 
-/// Tells the peers why this node does not start, if the reason is its store. Best effort.
+/// Reports to the peers why this node failed to start, if the cause is its store. Best effort.
 pub async fn report_failed_start(config: &ClusterConfig, error: &OpenError) {
     let is_damage = matches!(
         error,
@@ -202,7 +204,8 @@ async fn fetch(peers: &Peers, checkpoint: &Checkpoint) -> Result<Option<Chunk>, 
     peers.request(checkpoint.source, &request).await
 }
 
-/// An incarnation and a vote that are no lower than any this node has used. `starts` is the count beside its identity.
+/// An incarnation and a vote that are no lower than any this node has used. `incarnations` is the count stored with its
+/// identity.
 fn promises(
     probes: &Probes,
     mut voters: impl Iterator<Item = NodeNumber>,
@@ -210,6 +213,7 @@ fn promises(
     starts: IncarnationNumber,
 ) -> Result<(IncarnationNumber, Vote), RepairError> {
     let peers = || probes.values().flatten();
+    // Reusing an incarnation that a peer has seen would fail the amnesia check at the next start.
     let incarnation = peers().map(|peer| peer.incarnation).fold(starts.max(salvage.incarnation), u64::max);
     // An older copy of the store may lack a vote.
     let own = salvage.vote.filter(|_| salvage.incarnation == incarnation);
@@ -221,6 +225,7 @@ fn promises(
         )));
     }
     let votes = peers().flat_map(|peer| peer.votes.iter().copied()).chain(own);
+    // Votes are only partially ordered, so `max` is not available.
     let highest = votes.reduce(|highest, vote| if vote > highest { vote } else { highest });
     Ok((incarnation, highest.ok_or_else(|| RepairError::NoSource("no peer responds".to_owned()))?))
 }

@@ -1,4 +1,4 @@
-//! The connections of a stopped node to its peers. It neither votes nor accepts entries over them.
+//! A stopped node's connections to its peers. It neither votes nor accepts entries over them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,14 +24,14 @@ pub type Probes = BTreeMap<NodeNumber, Result<RepairPeer, CallError>>;
 pub struct Peers {
     pub transport: Arc<Transport>,
     pub node: NodeNumber,
-    /// Cancelled when a peer says that this node was removed.
+    /// Cancelled when a peer reports that this node was removed.
     pub removed: CancellationToken,
     build: Build,
     known: Mutex<BTreeSet<NodeNumber>>,
 }
 
 impl Peers {
-    /// Binds the cluster port. A node that has lost the list of members learns of them when they dial it.
+    /// Binds the cluster port. A node that has lost its member list discovers peers when they dial it.
     pub fn bind(config: &ClusterConfig, members: &[(NodeNumber, String)]) -> Result<Arc<Self>, OpenError> {
         let identity = Arc::new(Identity::load(&config.data_dir)?);
         let peers = Arc::new(Self {
@@ -62,7 +62,7 @@ impl Peers {
         self.known.lock().iter().copied().collect()
     }
 
-    /// Probes all known peers, and adds those that they know.
+    /// Probes all known peers, and adds the members that they list.
     pub async fn probe(&self) -> Probes {
         let probes = self.known().into_iter().map(|node| async move {
             let timeout = 2 * limits::DIAL_TIMEOUT;
@@ -90,6 +90,7 @@ impl Peers {
     fn refuse(&self, from: NodeNumber) -> ServeFuture<'static, Result<Vec<u8>, String>> {
         self.known.lock().insert(from);
         Box::pin(async {
+            // Without a delay, the leader would resend its entries in a tight loop.
             tokio::time::sleep(limits::REFUSAL_DELAY).await;
             Err("its store needs repair".to_owned())
         })

@@ -1,4 +1,4 @@
-//! The side of a repair that runs on the healthy nodes.
+//! The server side of a repair, which runs on the healthy nodes.
 
 use std::collections::BTreeMap;
 
@@ -29,15 +29,15 @@ pub enum RepairRequest {
     Fetch { session: u64, chunk: u64 },
 }
 
-/// What a peer knows.
+/// A peer's response to a probe.
 #[derive(Serialize, Deserialize)]
 pub struct RepairPeer {
-    /// It is the leader, with quorum.
+    /// The peer is the leader and has a quorum.
     pub leads: bool,
     pub members: Vec<(NodeNumber, String)>,
-    /// Its own vote, and the last one that it saw of the requester.
+    /// The peer's own vote, and the requester's last vote known to it.
     pub votes: Vec<Vote>,
-    /// The last incarnation that it saw of the requester.
+    /// The requester's last incarnation known to the peer.
     pub incarnation: IncarnationNumber,
 }
 
@@ -46,7 +46,7 @@ pub struct RepairPeer {
 pub struct RepairSnapshot {
     pub session: u64,
     pub applied: AppliedPosition,
-    /// An estimate.
+    /// The estimated row count.
     pub rows: u64,
 }
 
@@ -101,7 +101,7 @@ impl Core {
     }
 }
 
-/// Holds the snapshot until its end, an error, a request out of order or a long silence.
+/// Holds the snapshot until the last chunk, an error, an out-of-order request or the idle timeout.
 async fn send_chunks(mut pin: PinnedView, mut inbox: mpsc::Receiver<Fetch>) {
     let (mut next, mut last) = (0_u64, None);
     while let Ok(Some((number, reply))) = timeout(limits::REPAIR_IDLE_MAX, inbox.recv()).await {
@@ -111,7 +111,8 @@ async fn send_chunks(mut pin: PinnedView, mut inbox: mpsc::Receiver<Fetch>) {
         } else if next.checked_sub(1) != Some(number) {
             return;
         }
-        // A requester that has gone asks again.
+        // If the requester is gone, it retries this chunk when it resumes.
+        // `last` is retained for that retry, because the pinned view cannot be rewound.
         let _ = reply.send(encode(&last));
         if last.is_none() {
             return;

@@ -91,7 +91,7 @@ pub struct NewStore {
 }
 
 impl NewStore {
-    /// Starts a store with the node's Raft state, and an empty log that begins after the snapshot.
+    /// Creates a store with the node's Raft state and an empty log that starts after the snapshot.
     pub fn create(
         data_dir: &Path,
         source: NodeNumber,
@@ -125,6 +125,7 @@ impl NewStore {
         }
         self.checkpoint.chunks += 1;
         self.checkpoint.rows += chunk.rows.len() as u64;
+        // Written in the same batch as the rows, so that a resumed repair continues at exactly the next chunk.
         self.store.put(&mut batch, Family::Local, CHECKPOINT, &encode(&self.checkpoint));
         self.store.write(batch, true)
     }
@@ -133,7 +134,8 @@ impl NewStore {
         StoredRows::new(self.store.clone(), GroupId::FIRST)
     }
 
-    /// Replaces the old store, and deletes it: no erasure would reach a copy. The fence is lifted only after the swap.
+    /// Replaces the old store and deletes it, since erasure would not reach a leftover copy. The fence is lifted only
+    /// after the swap.
     pub fn install(self, data_dir: &Path) -> Result<Checkpoint, StoreError> {
         let mut batch = WriteBatch::default();
         batch.delete_cf(self.store.family(Family::Local), CHECKPOINT);

@@ -1,18 +1,19 @@
-//! Checksums on stored values. The first 8 bytes of a BLAKE3 hash over family, key and value
-//! follow the value. The key is included so that a value cannot appear under another key.
+//! Checksums on stored values: the first 8 bytes of a BLAKE3 hash over family, key and value, appended to the value.
+//! Covering the key detects a value stored under the wrong key.
 
 use super::Family;
 use crate::error::StoreError;
 
 const SUM: usize = 8;
 
-/// Makes values with their checksums, one after the other in the same memory.
+/// Appends checksums to values, reusing one buffer.
 #[derive(Default)]
 pub struct Checksummer(Vec<u8>);
 
 impl Checksummer {
     pub fn append_checksum(&mut self, family: Family, key: &[u8], value: &[u8]) -> &[u8] {
-        // A hash of one piece is quicker than one that is given its parts.
+        // Hashing one contiguous buffer is faster than incremental updates.
+        // The key's length is covered too, so that the boundary between key and value is unambiguous.
         let length = (key.len() as u64).to_be_bytes();
         let parts = [family.name().as_bytes(), &length, key, value];
         let covered: usize = parts.iter().map(|part| part.len()).sum();
@@ -27,7 +28,7 @@ impl Checksummer {
     }
 }
 
-/// Removes and compares the checksum of `sealed`.
+/// Verifies and strips the checksum of `stored`.
 pub fn verify_checksum(family: Family, key: &[u8], mut sealed: Vec<u8>) -> Result<Vec<u8>, StoreError> {
     let corrupt = || StoreError::Corrupt { family: family.name(), key: hex::encode(key) };
     let length = sealed.len().checked_sub(SUM).ok_or_else(corrupt)?;

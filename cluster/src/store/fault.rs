@@ -1,4 +1,4 @@
-//! The first fault of the store, and the marker file that keeps a damaged node fenced after a restart.
+//! Latches the store's first error, and writes the marker file that keeps a corrupt node fenced after a restart.
 //!
 //! Only corruption and divergence are persisted: a full disk or an I/O error may be gone at the next start. The marker
 //! is outside the store, which may be unwritable by then.
@@ -16,7 +16,7 @@ use crate::event::FenceReason;
 
 const MARKER_FILE: &str = "fenced";
 
-/// Stores the first fault and wakes the tasks that wait for one.
+/// Stores the first error and wakes the tasks that wait for one.
 #[derive(Default)]
 pub struct ErrorLatch {
     first: watch::Sender<Option<FenceReason>>,
@@ -67,7 +67,7 @@ impl ErrorLatch {
         self.first.borrow().clone()
     }
 
-    /// The engine's error text, if there is a fault.
+    /// The underlying error message, if an error is latched.
     pub fn message(&self) -> Option<String> {
         match self.fence_reason()? {
             FenceReason::Store(why) | FenceReason::Disk(why) => Some(why),

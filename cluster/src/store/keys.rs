@@ -1,18 +1,18 @@
-//! Keys on disk: the group (4 bytes, big endian), then the key within the family.
+//! On-disk keys: the group (4 bytes, big-endian), then the key within the column family.
 //!
-//! Table 0 of `state` belongs to the cluster itself (applied position, join tokens, removed
-//! nodes); the machine's tables start at 1.
+//! Table 0 of `state` is the cluster's internal table (applied position, join tokens, removed nodes); the state
+//! machine's tables start at 1.
 
 use strowger_port::Table;
 
 use super::Family;
 
-/// Names one Raft group. There is one today; keys carry it from the start.
+/// Identifies a Raft group. There is only one, but every key includes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GroupId(pub u32);
 
 impl GroupId {
-    /// The only group today.
+    /// The only group.
     pub const FIRST: Self = Self(1);
 }
 
@@ -25,18 +25,18 @@ pub const INSTALLING: &[u8] = b"installing";
 /// Present once peers have found that this node lost data it had acknowledged, in `local`.
 pub const FORGOT: &[u8] = b"forgot";
 
-/// The log entry up to which nothing deleted is left on this node's disk, in `local`.
+/// The log index up to which deleted data has been erased from this node's disk, in `local`.
 pub const WIPED: &[u8] = b"wiped";
 
-/// Start of the notes about rows whose old versions are to leave the disk, in `local`.
+/// Prefix of the wipe markers, which list rows whose old versions must be erased, in `local`.
 pub const REMAINS: &[u8] = b"remains/";
 
-/// Key of the note about the row `key` of `family`. An empty key stands for the whole family.
+/// Key of the wipe marker for row `key` of `family`. An empty key means the whole family.
 pub fn wipe_marker(family: Family, key: &[u8]) -> Vec<u8> {
     [REMAINS, family.name().as_bytes(), b"/", key].concat()
 }
 
-/// The family and the row that [`wipe_marker`] was called with.
+/// The inverse of [`wipe_marker`].
 pub fn parse_wipe_marker(noted: &[u8]) -> Option<(Family, &[u8])> {
     let noted = noted.strip_prefix(REMAINS)?;
     Family::ALL.into_iter().find_map(|family| {
@@ -50,7 +50,7 @@ pub fn peer_position(node: u64) -> Vec<u8> {
     [b"witness/".as_slice(), &node.to_be_bytes()].concat()
 }
 
-/// The cluster's own table in `state`.
+/// The cluster's internal table in `state`.
 pub const OWN_TABLE: u8 = 0;
 
 pub fn log(group: GroupId, index: u64) -> [u8; 13] {
@@ -61,7 +61,7 @@ pub fn log(group: GroupId, index: u64) -> [u8; 13] {
     key
 }
 
-/// Key of a single value of the log: `v` vote, `p` purged, `c` committed.
+/// Key of a log metadata value: `v` vote, `p` purged, `c` committed.
 pub fn log_meta(group: GroupId, which: u8) -> [u8; 5] {
     let mut key = [0; 5];
     key[..4].copy_from_slice(&group.0.to_be_bytes());
@@ -73,20 +73,19 @@ pub fn row(group: GroupId, table: Table, key: &[u8]) -> Vec<u8> {
     in_table(group, table as u8, key)
 }
 
-/// The same in the memory of `full`, whose content is replaced.
+/// Like [`row`], overwriting the buffer `full`.
 pub fn row_into(group: GroupId, table: Table, key: &[u8], full: &mut Vec<u8>) {
     write_in_table(group, table as u8, key, full);
 }
 
-/// The table and the key that [`row`] was called with. `None` for rows of other groups, of the
-/// cluster itself, and of tables that this version does not know.
+/// The inverse of [`row`]. `None` for rows of other groups, internal rows, and tables that this version does not know.
 pub fn parse_row(group: GroupId, full: &[u8]) -> Option<(Table, &[u8])> {
     let parts = full.strip_prefix(&group.0.to_be_bytes())?;
     let (&number, key) = parts.split_first()?;
     Some((Table::from_number(number)?, key))
 }
 
-/// Key of a row of the cluster itself, in `state`.
+/// Key of an internal row, in `state`.
 pub fn internal_row(group: GroupId, key: &[u8]) -> Vec<u8> {
     in_table(group, OWN_TABLE, key)
 }

@@ -1,12 +1,10 @@
-//! One RocksDB per node, with log, rows, history and data local to the node.
+//! One RocksDB instance per node, holding the log, rows, history and node-local data.
 //!
-//! Families: `raft` (log, vote, committed, purged; synced), `state` (the contact centre's state
-//! and the applied position, written together), `crm` (history), `crm_idx` (its indexes), `local`
-//! (incarnation, installation marker, change journal; never leaves the node). Every value has a checksum over
-//! family, key and value.
+//! Column families: `raft` (log, vote, committed, purged; synced), `state` (the contact centre's state and the applied
+//! position, written together), `crm` (history), `crm_idx` (its indexes), `local` (incarnation, installation marker,
+//! change journal; never replicated). Every value has a checksum over family, key and value.
 //!
-//! Invariant: a value that does not match its checksum is never returned. The fault is reported
-//! once, and the node is fenced off.
+//! Invariant: a value that fails its checksum is never returned. The error is reported once, and the node is fenced.
 
 mod checked;
 pub mod fault;
@@ -74,9 +72,9 @@ impl Family {
 pub struct Store {
     db: DB,
     fault: ErrorLatch,
-    /// Start times of the writes that are not finished.
+    /// Start times of the writes in progress.
     writing: Mutex<Vec<Instant>>,
-    /// Locked while files are written anew on request, which can take minutes.
+    /// Held during a manual compaction, which can take minutes.
     rewriting: Mutex<()>,
     threads: Arc<Threads>,
     /// See [`strowger_port::RowsRead::secrets_version`].
@@ -89,11 +87,11 @@ impl Store {
         Self::open_with(path, limits::STORE_FILES_MAX)
     }
 
-    /// The same, with another limit for files kept open for reading.
+    /// Like [`Self::open`], with a custom limit on open files.
     pub fn open_with(path: &Path, files_max: i32) -> Result<Arc<Self>, StoreError> {
         let mut options = options();
-        // Compaction takes a whole core for seconds, and no call waits for it. So its threads give way to calls.
-        // On a full machine, erased data therefore stays in the files for longer.
+        // Compaction takes a whole core for seconds, and no call waits for it, so its threads run at low priority. On a
+        // saturated host, erased data therefore stays in the files for longer.
         let mut threads = rocksdb::Env::new()?;
         threads.lower_thread_pool_cpu_priority();
         options.set_env(&threads);
@@ -131,8 +129,7 @@ impl Store {
         })
     }
 
-    /// Memory of the engine's write buffers, block caches and table readers, in bytes. A value
-    /// that the engine does not report counts as 0.
+    /// Memory used by RocksDB's memtables, block caches and table readers, in bytes. Unreported values count as 0.
     pub fn memory(&self) -> u64 {
         let properties =
             ["rocksdb.size-all-mem-tables", "rocksdb.block-cache-usage", "rocksdb.estimate-table-readers-mem"];
@@ -140,7 +137,7 @@ impl Store {
         Family::ALL.into_iter().flat_map(of_family).sum()
     }
 
-    /// About how many bytes a family has on disk and in memory; 0 if the engine does not say.
+    /// The estimated live data size of a family, in bytes; 0 if it is not reported.
     pub fn live_bytes(&self, family: Family) -> u64 {
         self.property(family, "rocksdb.estimate-live-data-size")
     }
@@ -156,12 +153,11 @@ impl Store {
         &self.threads
     }
 
-    /// Receives faults of the store.
     pub fn error_latch(&self) -> &ErrorLatch {
         &self.fault
     }
 
-    /// The engine, for iterators and snapshots.
+    /// The RocksDB handle, for iterators and snapshots.
     pub(crate) fn db(&self) -> &DB {
         &self.db
     }
@@ -170,7 +166,7 @@ impl Store {
         self.db.cf_handle(family.name()).expect("open() creates every family")
     }
 
-    /// The value at `key`, after comparing its checksum.
+    /// The value at `key`, after verifying its checksum.
     pub fn read(&self, family: Family, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
         match self.db.get_cf(self.family(family), key)? {
             Some(sealed) => verify_checksum(family, key, sealed).map(Some),
@@ -226,6 +222,7 @@ impl Store {
 
     fn write_timed(&self, batch: WriteBatch, options: &WriteOptions) -> Result<(), StoreError> {
         let began = Instant::now();
+        // Registered before the write, so that the stall detector sees one that never returns.
         self.writing.lock().push(began);
         let written = self.db.write_opt(batch, options);
         let mut writing = self.writing.lock();
@@ -235,7 +232,7 @@ impl Store {
         Ok(written?)
     }
 
-    /// Tells readers that sealed secrets have changed. Call it after the write.
+    /// Signals to readers that the encrypted secrets have changed. Call it after the write.
     pub(crate) fn bump_secrets_version(&self) {
         self.secrets_version.fetch_add(1, Ordering::SeqCst);
     }
@@ -246,27 +243,28 @@ impl Store {
         oldest.map_or(Duration::ZERO, |began| began.elapsed())
     }
 
-    /// Writes `batch` without the write-ahead log. It is safe on disk only after the next
-    /// [`Store::flush`].
+    /// Writes `batch` without the WAL. It is durable only after the next [`Store::flush`].
     pub(crate) fn write_unlogged(&self, batch: WriteBatch) -> Result<(), StoreError> {
         let mut options = WriteOptions::default();
         options.disable_wal(true);
         self.write_timed(batch, &options)
     }
 
-    /// Marks the time in which files are written anew, until the guard is dropped.
+    /// Marks a manual compaction as running until the guard is dropped.
     pub(crate) fn compaction_guard(&self) -> MutexGuard<'_, ()> {
         self.rewriting.lock()
     }
 
-    /// Ends such work, for a store that is about to be closed. The files stay as they are.
+    /// Cancels a running manual compaction before the store is closed. The files are left unchanged.
     pub(crate) fn cancel_compaction(&self) {
+        // This stops all background work permanently, so it is used only when a manual compaction would delay the
+        // shutdown.
         if self.rewriting.is_locked() {
             self.db.cancel_all_background_work(false);
         }
     }
 
-    /// Writes everything that is only in memory to disk and syncs it.
+    /// Flushes all memtables to disk.
     pub(crate) fn flush(&self) -> Result<(), StoreError> {
         for family in Family::ALL {
             self.db.flush_cf(self.family(family))?;
@@ -288,13 +286,12 @@ impl Store {
 }
 
 fn options() -> Options {
-    // The engine lists its files together with the first and last key of each, and keys may
-    // contain a telephone number. With these two settings each change writes the list anew, so
-    // that files which are gone leave it at once.
+    // The manifest lists the first and last key of each file, and keys may contain phone numbers. These two settings
+    // rewrite it on every change, so that deleted files drop out of it immediately.
     let listed = Options::default().get_options_from_string("max_manifest_space_amp_pct=0");
     let mut options = listed.unwrap_or_default();
     options.set_max_manifest_file_size(1);
-    // For the same reason its log names no ranges of keys.
+    // For the same reason, keep key ranges out of the info log.
     options.set_log_level(LogLevel::Warn);
     options.set_max_open_files(limits::STORE_FILES_MAX);
     options.set_keep_log_file_num(4);
@@ -306,9 +303,8 @@ fn options() -> Options {
     options.set_max_background_jobs(2);
     // A writer usually waits for the log's fsync, which outlasts any spinning.
     options.set_enable_write_thread_adaptive_yield(false);
-    // By default the engine silently ends the write-ahead log at the first damaged record, and
-    // acknowledged entries after it would be lost without notice. In this mode only an incomplete
-    // record at the very end may be missing; it was never acknowledged.
+    // By default RocksDB silently truncates the WAL at the first corrupt record, losing acknowledged entries after it.
+    // This mode tolerates only an incomplete final record, which was never acknowledged.
     options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
     options
 }
@@ -317,7 +313,7 @@ fn families() -> [ColumnFamilyDescriptor; Family::ALL.len()] {
     Family::ALL.map(|family| {
         let mut options = Options::default();
         if family == Family::State {
-            // Most tables there are written near the place of their last write, so the engine remembers that place.
+            // Most tables here are written near their previous write, so memtable insert hints pay off.
             let hints = format!("memtable_insert_with_hint_prefix_extractor=capped:{}", keys::ROW_PREFIX);
             options = options.get_options_from_string(hints).unwrap_or_default();
         }
@@ -327,7 +323,7 @@ fn families() -> [ColumnFamilyDescriptor; Family::ALL.len()] {
         });
         options.set_write_buffer_size(32 << 20);
         if family == Family::Crm {
-            // Ten million customers lie in several layers, and most layers do not have the one that is read.
+            // Ten million customers span several LSM levels, and a bloom filter skips those without the key.
             let mut table = BlockBasedOptions::default();
             table.set_bloom_filter(10.0, false);
             options.set_block_based_table_factory(&table);

@@ -1,4 +1,4 @@
-//! The rows as `apply` sees them: the writes of the present batch hide the stored rows.
+//! The rows as `apply` sees them: the current batch's writes shadow the stored rows.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,10 +11,10 @@ use super::checked::Checksummer;
 use super::rows::StoredRows;
 use super::{Family, keys};
 
-/// More than a row in a batch has beside its key and value: lengths, group, table and checksum.
+/// An upper bound on a row's overhead in a batch: lengths, group, table and checksum.
 const ROW_FRAME_BYTES: usize = 48;
 
-/// A row as it is to be written.
+/// A pending write.
 struct Written {
     /// `None` means deleted.
     value: Option<Vec<u8>>,
@@ -24,7 +24,7 @@ struct Written {
     savepoint: u64,
 }
 
-/// The writes of one batch, in front of the stored rows.
+/// The writes of one batch, layered over the stored rows.
 pub struct Overlay {
     stored: StoredRows,
     written: BTreeMap<(Table, Vec<u8>), Written>,
@@ -32,7 +32,7 @@ pub struct Overlay {
     transient: Vec<(Table, Vec<u8>)>,
     /// The tables of these writes.
     tables: Vec<Table>,
-    /// Rows whose old versions are to leave the disk.
+    /// Rows whose old versions must be erased from disk.
     remains: BTreeSet<(Table, Vec<u8>)>,
     /// The number of the last savepoint.
     savepoint: u64,
@@ -53,7 +53,7 @@ impl Overlay {
         }
     }
 
-    /// About how many bytes the writes take in a batch.
+    /// The approximate size of the writes in a batch.
     pub(crate) fn bytes(&self) -> usize {
         let rows = self.written.iter();
         let bytes = rows.map(|((_, key), row)| key.len() + row.value.as_ref().map_or(0, Vec::len));
@@ -69,17 +69,16 @@ impl Overlay {
         self.written.keys().chain(&self.transient)
     }
 
-    /// How many rows are to be written or deleted.
     pub(crate) fn rows(&self) -> usize {
         self.written.len()
     }
 
-    /// True if something is noted that is to leave the disk.
+    /// Whether any row is marked for erasure.
     pub(crate) fn has_pending_wipe(&self) -> bool {
         !self.remains.is_empty()
     }
 
-    /// Moves the writes into `batch`, with the notes about what is to leave the disk.
+    /// Moves the writes and their wipe markers into `batch`.
     pub(crate) fn drain_into(&mut self, batch: &mut WriteBatch) {
         let store = self.stored.store();
         let (mut sealer, mut full) = (Checksummer::default(), Vec::new());
@@ -89,7 +88,7 @@ impl Overlay {
         self.undo.clear();
         for ((table, key), Written { value, .. }) in std::mem::take(&mut self.written) {
             let family = keys::family_of(table);
-            // The engine finds a family by its name, and the rows of a table follow each other.
+            // Cache the handle: RocksDB looks families up by name, and the rows of a table are adjacent.
             last.take_if(|(known, _)| *known != family);
             let (_, handle) = *last.get_or_insert_with(|| (family, store.family(family)));
             keys::row_into(self.stored.group(), table, &key, &mut full);
@@ -100,7 +99,7 @@ impl Overlay {
         }
         for (table, key) in std::mem::take(&mut self.remains) {
             let family = keys::family_of(table);
-            // The other families are small, so each time they are written anew as a whole.
+            // The other families are small, so every wipe compacts them in full.
             if matches!(family, Family::Crm | Family::CrmIdx) {
                 let full = keys::row(self.stored.group(), table, &key);
                 store.put(batch, Family::Local, &keys::wipe_marker(family, &full), &[]);
@@ -134,6 +133,8 @@ impl Overlay {
         match self.written.entry((table, key.to_vec())) {
             Entry::Vacant(place) => drop(place.insert(row)),
             Entry::Occupied(mut place) => {
+                // Only the first write of the batch knows whether the store has this row. A `put_new` after a delete
+                // must not cancel that delete.
                 row.is_new = place.get().is_new;
                 let replaced = if row.is_new && row.value.is_none() {
                     let (key, replaced) = place.remove_entry();
@@ -142,6 +143,7 @@ impl Overlay {
                 } else {
                     place.insert(row)
                 };
+                // Only the version from before the savepoint is needed for a rollback.
                 if replaced.savepoint != savepoint {
                     self.undo.push(((table, key.to_vec()), replaced));
                 }
@@ -215,7 +217,7 @@ impl Rows for Overlay {
     }
 
     fn rollback(&mut self) -> bool {
-        // `tables` and `remains` keep their additions, which only cause an earlier write or a compaction.
+        // `tables` and `to_wipe` keep their additions, which only cause an earlier write or a compaction.
         self.written.retain(|_, row| row.savepoint != self.savepoint);
         self.written.extend(self.undo.drain(..));
         true

@@ -11,8 +11,8 @@ use super::Store;
 use super::keys::{self, GroupId};
 use crate::error::StoreError;
 
-/// Committed rows of one group. Reading a damaged value fences the node. The read then unwinds on a [`strict`]
-/// thread, and returns nothing on any other.
+/// Committed rows of one group. Reading a corrupt value fences the node. The read then unwinds on a [`strict`] thread,
+/// and returns nothing on any other.
 #[derive(Clone)]
 pub struct StoredRows {
     store: Arc<Store>,
@@ -37,7 +37,7 @@ impl StoredRows {
         strict::abort(&"the store has failed");
     }
 
-    /// Reads rows with `prefix` one by one, starting after the key `after`.
+    /// Iterates over the rows with `prefix`, starting after the key `after`.
     pub(crate) fn walk(
         &self,
         table: Table,
@@ -84,6 +84,7 @@ pub fn walk_rows<'a>(
     let mut start = full.clone();
     if let Some(after) = after {
         let mut past = keys::row(group, table, after);
+        // Appending a zero byte gives the smallest key after `after`.
         past.push(0);
         if past > start {
             start = past;

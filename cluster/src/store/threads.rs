@@ -1,7 +1,7 @@
 //! The threads that hold an open store.
 //!
-//! The engine unlocks its directory when the last of them drops the store. So before opening the
-//! store again, wait for all of them.
+//! RocksDB unlocks its directory when the last of them drops the store, so all of them must be joined before it is
+//! reopened.
 
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::thread::JoinHandle;
@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 
 use crate::error::StoreError;
 
-/// Threads that end by themselves when nobody can send them requests any more.
+/// Threads that exit when their request channels close.
 #[derive(Default)]
 pub struct Threads(Mutex<Vec<Holder>>);
 
@@ -27,6 +27,7 @@ impl Threads {
         let (holds, held) = mpsc::channel();
         let named = std::thread::Builder::new().name(name.to_owned());
         let spawned = named.spawn(move || {
+            // Dropped after `run`, even on a panic. It lets `join` wait with a timeout, which `JoinHandle` cannot.
             let _holds: Sender<()> = holds;
             run();
         });
@@ -38,8 +39,8 @@ impl Threads {
         Ok(())
     }
 
-    /// Waits up to `patience` until all threads have ended. False if one has not: then some
-    /// handle still exists that could send it requests.
+    /// Waits up to `timeout` for all threads to exit. False if one has not, which means that a handle to it still
+    /// exists.
     #[must_use]
     pub fn join(&self, patience: Duration) -> bool {
         let until = Instant::now() + patience;

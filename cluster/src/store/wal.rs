@@ -1,11 +1,11 @@
 //! Repairs a torn write at the end of RocksDB's write-ahead log.
 //!
-//! RocksDB tolerates a last record that is cut short, but not one whose length reached the disk while
-//! some of its data did not. The missing part then reads as zeros. Such a record was never synced, so
-//! it was never acknowledged. Any other damage may concern acknowledged data and is left alone.
+//! RocksDB tolerates a truncated last record, but not one whose length reached the disk while some of its data did not.
+//! The missing part then reads as zeros. Such a record was never synced, so it was never acknowledged. Any other
+//! corruption may affect acknowledged data and is left alone.
 //!
-//! The log is a series of 32 KiB blocks of records, each with a masked CRC-32C (4 bytes), a length (2) and
-//! a type (1); see `db/log_format.h` in RocksDB.
+//! The log is a series of 32 KiB blocks of records, each with a masked CRC-32C (4 bytes), a length (2) and a type (1);
+//! see `db/log_format.h` in RocksDB.
 
 use std::fs::File;
 use std::io;
@@ -62,6 +62,8 @@ fn torn_tail(log: &[u8]) -> Option<usize> {
     let ends_unwritten = record.ends_with(&[0; ZEROS_MIN]) || is_zero(log.get(offset + HEADER - 1..)?);
     let sectors = log.get(offset.next_multiple_of(SECTOR)..end).unwrap_or_default();
     let has_hole = sectors.chunks_exact(SECTOR).any(is_zero);
+    // A valid later write means that the damaged one may have been synced and acknowledged, so it must not be
+    // truncated.
     let starts_write = |at: usize| {
         log.get(at + HEADER - 1).is_some_and(|kind| STARTS.contains(kind)) && valid_record(log, at).is_some()
     };

@@ -17,7 +17,7 @@ const INCOMPATIBLE: &str = "incompatible build";
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct BuildAnnouncement {
     pub build: Build,
-    /// The sender is part of a working majority, so in a conflict the receiver has to yield.
+    /// The sender is part of a working majority, so in a conflict the receiver has to exit.
     pub has_lease: bool,
 }
 
@@ -28,12 +28,13 @@ impl Transport {
         peers.iter().filter_map(|(node, peer)| Some((*node, peer.state.lock().incompatible.clone()?))).collect()
     }
 
-    /// The dialling side. An error also says whether it was a refusal.
+    /// The dialling side. The error includes whether it was a rejection.
     pub(super) async fn start_handshake(
         &self,
         node: NodeNumber,
         connection: &Connection,
     ) -> Result<(), (String, bool)> {
+        // A release that negotiates the legacy protocol has no build handshake.
         if !tls::has_alpn(connection, tls::ALPN) {
             return Ok(());
         }

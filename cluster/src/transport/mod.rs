@@ -1,11 +1,11 @@
 //! Mutually authenticated QUIC between the nodes (RFC 9000, 9001).
 //!
-//! One connection for each pair of nodes carries all traffic. Each request has its own stream
-//! with a priority, so that a snapshot never delays a heartbeat. Either side may dial; both use
-//! the same connection. The meaning of requests is known to [`Serve`], not to this module.
+//! One connection per pair of nodes carries all traffic. Each request has its own prioritised stream, so that a
+//! snapshot never delays a heartbeat. Either side may dial; both use the same connection. Requests are interpreted by
+//! [`Serve`], not by this module.
 //!
-//! Invariant: a stream is served only after the peer's certificate was found to name a node of
-//! our cluster that was not removed, and its build to be compatible.
+//! Invariant: a stream is served only after verifying that the peer's certificate identifies a node of this cluster
+//! that has not been removed, and that its build is compatible.
 
 pub mod handshake;
 mod reload;
@@ -41,7 +41,7 @@ use wire::{StreamKind, WireError};
 
 pub type ServeFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// Answers the requests of peers.
+/// Handles requests from peers.
 pub trait Serve: Send + Sync + 'static {
     fn serve(
         self: Arc<Self>,
@@ -56,13 +56,13 @@ pub trait Serve: Send + Sync + 'static {
     /// Handles a one-way message.
     fn message(&self, from: NodeNumber, body: Vec<u8>);
 
-    /// Answers a newcomer, which has no certificate yet.
+    /// Handles a join request from a node that has no certificate yet.
     fn bootstrap(self: Arc<Self>, body: Vec<u8>) -> ServeFuture<'static, Vec<u8>>;
 
-    /// What this node tells a peer at the start of a connection.
+    /// The announcement that this node sends at the start of a connection.
     fn announcement(&self) -> BuildAnnouncement;
 
-    /// Called when a member has told this node that it was removed.
+    /// Called when a member reports that this node was removed.
     fn on_removed(self: Arc<Self>);
 
     fn is_removed(&self, node: NodeNumber) -> bool;
@@ -77,11 +77,11 @@ pub struct Transport {
     peers: Mutex<HashMap<NodeNumber, Arc<Peer>>>,
     /// Weak, because the server also holds the transport.
     server: std::sync::OnceLock<Weak<dyn Serve>>,
-    /// Refused peers that were logged already.
+    /// Suppresses repeated rejection log messages.
     told: told::RejectionLog,
     newcomers: tokio::sync::Semaphore,
     lobby: Arc<PreAuthLimiter>,
-    /// New addresses of machines, by the old ones.
+    /// Maps old host addresses to new ones.
     moved: BTreeMap<IpAddr, IpAddr>,
     stop: CancellationToken,
 }
@@ -90,7 +90,7 @@ pub struct Transport {
 struct Peer {
     state: Mutex<PeerState>,
     dialling: tokio::sync::Mutex<()>,
-    /// Signals that the peer's process has ended, so that a dial in progress is given up.
+    /// Signals that the peer's process has exited, which aborts a dial in progress.
     ended: tokio::sync::Notify,
 }
 
@@ -99,17 +99,17 @@ struct PeerState {
     address: Option<String>,
     connection: Option<Connection>,
     failed: Option<Failed>,
-    /// When the peer's process was found to have ended. Datagrams to it get no answer, so a dial
-    /// would block its caller for [`limits::DIAL_TIMEOUT`].
+    /// When the peer's process was found to have exited. Datagrams to it get no response, so a dial would block its
+    /// caller for [`limits::DIAL_TIMEOUT`].
     gone: Option<Instant>,
-    /// Number of refusals by the peer in a row.
+    /// Consecutive rejections by the peer.
     refusals: u32,
-    /// Its last announcement, if that was refused.
+    /// The peer's last announcement, if it was rejected.
     incompatible: Option<BuildAnnouncement>,
     messages: Option<mpsc::Sender<Vec<u8>>>,
 }
 
-/// Close reason for a newcomer that should try again.
+/// Close reason for a joining node that should retry.
 const CROWDED: &[u8] = b"others are joining; try again";
 
 /// Close reason for a node that was removed.
@@ -122,20 +122,20 @@ struct Failed {
     pause: Duration,
 }
 
-/// Pause after a dial without an answer. It is short because the peer may just be starting.
+/// Backoff after a dial without a response. It is short because the peer may just be starting.
 const REDIAL_PAUSE: Duration = Duration::from_millis(100);
 
-/// Longest pause before a peer that refused us is dialled again.
+/// Maximum backoff before redialling a peer that rejected us.
 const REFUSED_PAUSE_MAX: Duration = Duration::from_secs(5);
 
-/// The pause after this many refusals in a row. It doubles each time, and a random part of up to
-/// a fifth is taken off, so that nodes refused together do not return together.
+/// Exponential backoff after this many consecutive rejections, less up to 20% jitter, so that nodes rejected together
+/// do not retry together.
 pub fn rejection_backoff(refusals: u32) -> Duration {
     let whole = Backoff::new(REDIAL_PAUSE, REFUSED_PAUSE_MAX).delay(refusals);
     whole.mul_f64(1.0 - 0.2 * rand::random::<f64>())
 }
 
-/// True when the peer was reached but one side refused the other.
+/// Whether the peer was reached but one side rejected the other.
 fn is_refusal(error: &ConnectionError) -> bool {
     // Codes 0x100 to 0x1ff carry the TLS alert (RFC 9001 §4.8).
     let alert = |code: u64| (0x100..0x200).contains(&code);
@@ -153,9 +153,8 @@ fn was_removed(connection: &Connection) -> bool {
         if closed.error_code == wire::CLOSE_REFUSED && closed.reason == REMOVED)
 }
 
-/// Our side of a request that has no answer yet. When its caller stops waiting, the stream is
-/// reset. Otherwise the transport would go on delivering the request as long as the connection
-/// lasts, and after an interruption an old proposal could arrive behind newer ones.
+/// Resets a request's stream if the caller stops waiting for the response. Otherwise QUIC would keep retransmitting the
+/// request for as long as the connection lasts, and after an outage a stale proposal could arrive after newer ones.
 struct Asking {
     send: SendStream,
     answered: bool,
@@ -164,7 +163,7 @@ struct Asking {
 impl Drop for Asking {
     fn drop(&mut self) {
         if !self.answered {
-            // A stream that has ended by itself needs no reset.
+            // This fails only if the stream is already closed.
             let _ = self.send.reset(wire::WITHDRAWN);
         }
     }
@@ -203,7 +202,7 @@ impl Transport {
         }))
     }
 
-    /// Starts accepting connections; `server` answers the requests.
+    /// Starts accepting connections; `server` handles the requests.
     pub fn start(self: &Arc<Self>, server: Arc<dyn Serve>) {
         if self.server.set(Arc::downgrade(&server)).is_err() {
             return;
@@ -222,14 +221,13 @@ impl Transport {
         });
     }
 
-    /// Closes all connections, and gives the peers a moment to learn of it.
+    /// Closes all connections, and waits briefly for the peers to be notified.
     pub async fn close(&self) {
         self.endpoint.close(wire::CLOSE_GONE, b"closing");
         let _ = tokio::time::timeout(REDIAL_PAUSE, self.endpoint.wait_idle()).await;
     }
 
-    /// Sets the address at which `node` is dialled. An address that its machine has left is
-    /// replaced by the new one.
+    /// Sets the dial address of `node`, translating it if its host has moved.
     pub fn set_address(&self, node: NodeNumber, address: &str) {
         let moved = address.parse::<SocketAddr>().ok().and_then(|known| {
             let new = self.moved.get(&known.ip())?;
@@ -239,6 +237,7 @@ impl Transport {
         let peer = self.peer(node);
         let mut state = peer.state.lock();
         if state.address.as_ref() != Some(&address) {
+            // Failures at the old address must not delay a dial to the new one.
             state.address = Some(address);
             state.failed = None;
             state.gone = None;
@@ -250,8 +249,8 @@ impl Transport {
         self.peers.lock().get(&node)?.state.lock().address.clone()
     }
 
-    /// Closes the connection to `node`, because its process has ended. It is dialled again after
-    /// [`Transport::allow_redial`], after it has connected by itself, or after [`limits::GONE_MAX`].
+    /// Closes the connection to `node`, whose process has exited. It is not redialled until
+    /// [`Transport::allow_redial`], an inbound connection from it, or [`limits::REDIAL_HOLD_MAX`].
     pub fn drop_connection(&self, node: NodeNumber) {
         let peer = self.peer(node);
         let connection = {
@@ -275,7 +274,7 @@ impl Transport {
         live.iter().map(Connection::rtt).max()
     }
 
-    /// Closes the connections to removed nodes and tells them the reason.
+    /// Closes the connections to removed nodes, with a close reason that says so.
     pub fn close_removed(&self, removed: impl Fn(NodeNumber) -> bool) {
         let live: Vec<(NodeNumber, Connection)> =
             self.peers.lock().iter().filter_map(|(node, peer)| Some((*node, peer.live()?))).collect();
@@ -294,8 +293,8 @@ impl Transport {
         self.peers.lock().entry(node).or_default().clone()
     }
 
-    /// Sends a request to `node` and waits for its answer until `deadline`. If it has not arrived
-    /// by the time the caller stops waiting, it never will.
+    /// Sends a request to `node` and waits up to `deadline` for the response. A request that is undelivered when the
+    /// caller stops waiting is never delivered.
     ///
     /// # Errors
     /// [`CallError`]; after [`CallError::Timeout`] the peer may have acted.
@@ -315,6 +314,8 @@ impl Transport {
             let unreachable = |error: WireError| CallError::Unreachable { node, why: error.to_string() };
             let (send, mut receive) =
                 connection.open_bi().await.map_err(|error| unreachable(WireError::stream(error)))?;
+            // From here on the peer may act on the request, so a failure must be a `Timeout`. Callers treat
+            // `Unreachable` as proof that it did not.
             sent = true;
             let mut asking = Asking { send, answered: false };
             wire::send_request(&mut asking.send, kind, body).await.map_err(|_| CallError::Timeout(node))?;
@@ -334,10 +335,10 @@ impl Transport {
         }
     }
 
-    /// [`Transport::request`] with encoded request and answer.
+    /// [`Transport::request`] with a typed request and response.
     ///
     /// # Errors
-    /// [`CallError`]; an answer that cannot be read counts as refused.
+    /// [`CallError`]; an undecodable response counts as a rejection.
     pub async fn rpc<Q: Serialize, A: DeserializeOwned>(
         self: &Arc<Self>,
         node: NodeNumber,
@@ -349,10 +350,10 @@ impl Transport {
         strowger_port::encoding::decode(&answer).map_err(|error| CallError::Refused { node, why: error.to_string() })
     }
 
-    /// Sends a request that needs no answer, if there is a connection to `node`. It may be lost.
+    /// Sends a notification as a datagram, if there is a connection to `node`. It may be lost.
     pub fn notify(&self, node: NodeNumber, kind: StreamKind, body: &[u8]) {
         if let Some(connection) = self.peer(node).live() {
-            // If the connection is ending, the request is lost.
+            // If the connection is closing, the notification is lost.
             let _ = connection.send_datagram(wire::frame(kind as u8, body).into());
         }
     }
@@ -394,9 +395,9 @@ impl Transport {
         })
     }
 
-    /// Writes queued messages on one long-lived stream of the live connection. A stream of an
-    /// earlier connection is given up, because it may lead to a process that has ended. If a write
-    /// fails, its message is lost, as one-way messages may be.
+    /// Writes queued messages to one long-lived stream on the live connection. A stream of an earlier connection is
+    /// abandoned, because its peer process may have exited. If a write fails, the message is dropped: delivery is best
+    /// effort.
     async fn deliver(
         self: Arc<Self>,
         node: NodeNumber,
@@ -432,6 +433,7 @@ impl Transport {
             return Ok(connection);
         }
         let _turn = peer.dialling.lock().await;
+        // Another caller may have connected while this one waited for the lock.
         if let Some(connection) = peer.live() {
             return Ok(connection);
         }
@@ -459,7 +461,7 @@ impl Transport {
         };
         match dialled {
             Ok(connection) => {
-                // The peer may still refuse us a moment later; `serve` handles that.
+                // The peer may still reject us shortly afterwards; `serve` handles that.
                 peer.state.lock().failed = None;
                 self.adopt(node, &peer, connection.clone());
                 Ok(connection)
@@ -472,7 +474,7 @@ impl Transport {
         }
     }
 
-    /// Dials `node`. An error also says whether it was a refusal.
+    /// Dials `node`. The error includes whether it was a rejection.
     async fn dial(&self, node: NodeNumber, address: &str) -> Result<Connection, (String, bool)> {
         let socket = resolve(address).await.map_err(|why| (why, false))?;
         let name = name_of(node, self.cluster);
@@ -489,9 +491,10 @@ impl Transport {
         }
     }
 
-    /// Uses `connection` for `node` from now on and serves the requests on it. An older
-    /// connection is left to end by itself, because both sides may have dialled at the same time.
+    /// Uses `connection` for `node` from now on and serves its requests. An older connection is not closed, because
+    /// both sides may have dialled simultaneously.
     fn adopt(self: &Arc<Self>, node: NodeNumber, peer: &Arc<Peer>, connection: Connection) {
+        // Connections start with a single stream, so that unauthenticated peers cannot open more.
         connection.set_max_concurrent_bi_streams(limits::STREAMS_PER_PEER_MAX.into());
         connection.set_max_concurrent_uni_streams(limits::MESSAGE_STREAMS_MAX.into());
         {
@@ -508,8 +511,8 @@ impl Transport {
         let remote = incoming.remote_address();
         let connection = match incoming.await {
             Ok(connection) => connection,
-            // If a certificate was refused, the side that checked it has logged that already.
-            // Otherwise the peer gave up because one side was too busy.
+            // A rejected certificate has already been logged by the side that verified it. Otherwise the handshake was
+            // abandoned because one side was overloaded.
             Err(error) => {
                 tracing::debug!(%remote, %error, "inbound cluster connection failed");
                 return;
@@ -548,7 +551,7 @@ impl Transport {
         }
     }
 
-    /// Answers one request of a newcomer, then the connection ends.
+    /// Serves one join request, then closes the connection.
     async fn bootstrap(&self, connection: Connection) {
         let Some(server) = self.server() else {
             return;
@@ -578,9 +581,10 @@ impl Transport {
         let told = async {
             send.write_all(&answer).await.ok()?;
             send.finish().ok()?;
+            // Dropping the connection would discard a response that the peer has not received yet.
             send.stopped().await.ok()
         };
-        // A newcomer that misses its answer asks again.
+        // A joining node that misses the response retries.
         let told = tokio::time::timeout(limits::JOIN_WAIT, told);
         let _ = self.lobby.acquire(source).run_until_evicted(told).await;
     }
@@ -595,6 +599,8 @@ impl Transport {
                 () = self.stop.cancelled() => break,
                 stream = connection.accept_bi() => match stream {
                     Ok((send, receive)) => {
+                        // Only a request proves that the peer accepted us, since it may reject a connection after the
+                        // dial has succeeded.
                         peer.state.lock().refusals = 0;
                         task::spawn(serve_stream(server.clone(), node, send, receive));
                     }
@@ -618,6 +624,7 @@ impl Transport {
             state.note_failure(error.to_string(), true);
         }
         let current = state.connection.as_ref().map(Connection::stable_id);
+        // A newer connection may have replaced this one, and must be kept.
         if current == Some(connection.stable_id()) {
             state.connection = None;
         }
@@ -670,8 +677,7 @@ async fn serve_stream(server: Arc<dyn Serve>, node: NodeNumber, mut send: SendSt
     wire::send_response(&mut send, answer).await;
 }
 
-/// Handles requests that need no answer, one after the other. If they arrive faster, the
-/// connection drops the oldest.
+/// Handles notifications sequentially. If they arrive faster, the connection drops the oldest.
 async fn serve_notices(server: Arc<dyn Serve>, node: NodeNumber, connection: Connection) {
     while let Ok(datagram) = connection.read_datagram().await {
         if let Some((kind, body)) = datagram.split_first()

@@ -16,18 +16,19 @@ impl Transport {
         &self.keyring
     }
 
-    /// Uses `identity` with new keys from now on. The TLS session caches go too, because a resumed session would skip
-    /// certificate verification.
+    /// Switches to `identity` with new keys. The TLS session caches are dropped too, because a resumed session would
+    /// skip certificate verification.
     pub fn reload(&self, identity: Identity) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
         let (server, client) = (tls::server(&identity)?, tls::client(&identity)?);
         self.endpoint.set_server_config(Some(server));
         *self.client.lock() = client;
+        // Published last, because it triggers redials that must use the new configuration.
         self.keyring.publish(identity);
         Ok(())
     }
 
-    /// Replaces `connection` once the CA of the peer's certificate is no longer trusted. The new connection comes
-    /// first, so that Raft and leases notice nothing.
+    /// Replaces `connection` once the CA of the peer's certificate is no longer trusted. It is make-before-break, so
+    /// Raft and leases are unaffected.
     pub(super) async fn close_when_untrusted(self: Arc<Self>, node: NodeNumber, connection: Connection) {
         // Until the first reload, the handshake has verified the certificate against the current CAs.
         let mut generation = 0;
@@ -51,6 +52,7 @@ impl Transport {
     async fn redial_if_untrusted(self: &Arc<Self>, node: NodeNumber) {
         let peer = self.peer(node);
         let _turn = peer.dialling.lock().await;
+        // The peer may already have replaced the connection from its side.
         if peer.live().is_some_and(|current| !self.is_trusted(&current))
             && let Some(address) = self.address(node)
             && let Ok(connection) = self.dial(node, &address).await

@@ -44,6 +44,7 @@ impl RotatingCertificate {
 
     fn key(&self) -> Arc<CertifiedKey> {
         let mut current = self.current.lock();
+        // If the clock has gone back, the key's age is unknown, so it counts as expired.
         if current.0.elapsed().unwrap_or(KEY_LIFETIME) >= KEY_LIFETIME {
             match issue(&self.identity, self.issuer) {
                 Ok(key) => {

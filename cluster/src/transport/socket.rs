@@ -1,8 +1,8 @@
 //! The UDP socket of the cluster port.
 //!
-//! The library's own socket asks the kernel to report room for sending. Then each datagram that has left
-//! wakes the thread once more, for nothing. This one asks only for datagrams that arrive. If the kernel has
-//! no room, which is rare, sending is tried again after [`limits::SEND_AGAIN`].
+//! quinn's own socket registers for writability, so every sent datagram causes a spurious wake-up. This one registers
+//! only for readability. In the rare case that the send buffer is full, sending is retried after
+//! [`limits::SEND_RETRY_DELAY`].
 
 use std::io::{self, IoSliceMut};
 use std::net::{SocketAddr, UdpSocket};
@@ -24,12 +24,12 @@ use crate::limits;
 pub struct Socket {
     io: AsyncFd<UdpSocket>,
     state: UdpSocketState,
-    /// The last datagram found no room.
+    /// The last send failed because the send buffer was full.
     is_full: AtomicBool,
 }
 
 impl Socket {
-    /// Binds `address`, within a runtime.
+    /// Binds `address`. Must be called within a runtime.
     #[expect(deprecated, reason = "sound, since the socket owns its descriptor")]
     pub fn bind(address: SocketAddr) -> io::Result<Self> {
         let socket = UdpSocket::bind(address)?;
@@ -47,7 +47,7 @@ impl AsyncUdpSocket for Socket {
     }
 
     fn try_send(&self, transmit: &Transmit<'_>) -> io::Result<()> {
-        // Its only error is the lack of room.
+        // The only possible error is a full send buffer.
         let sent = self.state.send(self.io.get_ref().into(), transmit);
         self.is_full.store(sent.is_err(), Ordering::Relaxed);
         sent
@@ -85,7 +85,7 @@ impl AsyncUdpSocket for Socket {
     }
 }
 
-/// Tells one connection when it may send.
+/// Signals to one connection when it may send.
 #[derive(Debug)]
 struct Room {
     socket: Arc<Socket>,

@@ -1,4 +1,4 @@
-//! TLS 1.3 settings: which certificates are accepted, and how a refusal is explained.
+//! TLS 1.3 configuration: which certificates are accepted, and how rejections are logged.
 
 use std::sync::Arc;
 
@@ -18,9 +18,9 @@ use crate::limits;
 
 /// Protocol between members, which starts with a [`super::handshake`].
 pub const ALPN: &[u8] = b"strowger/2";
-/// The same without the handshake, as releases up to feature level 2 speak it.
+/// The protocol without the handshake, used by releases up to feature level 2.
 const ALPN_LEGACY: &[u8] = b"strowger/1";
-/// Protocol of a newcomer that has no certificate yet.
+/// Protocol for a joining node, which has no certificate yet.
 pub const ALPN_JOIN: &[u8] = b"strowger-join/1";
 
 type Failed = Box<dyn std::error::Error + Send + Sync>;
@@ -29,7 +29,7 @@ fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
-/// A trust anchor has no dates, so neither an expired CA nor a wrong clock separates members.
+/// A trust anchor has no validity period, so neither an expired CA nor a wrong clock can partition the cluster.
 fn roots(cas: Vec<Vec<u8>>) -> Result<Arc<RootCertStore>, Failed> {
     let mut roots = RootCertStore::empty();
     for ca in cas {
@@ -67,7 +67,7 @@ pub fn transport_settings() -> Arc<quinn::TransportConfig> {
     Arc::new(settings)
 }
 
-/// For accepting connections: members show a certificate of the authority, newcomers show none.
+/// The server configuration: members present a certificate from the cluster CA, joining nodes present none.
 pub fn server(identity: &Identity) -> Result<quinn::ServerConfig, Failed> {
     let inner = WebPkiClientVerifier::builder_with_provider(roots(identity.ca_bundle())?, provider())
         .allow_unauthenticated()
@@ -120,7 +120,7 @@ pub fn has_alpn(connection: &quinn::Connection, protocol: &[u8]) -> bool {
         .is_some_and(|data| data.protocol.as_deref() == Some(protocol))
 }
 
-/// Logs once why a certificate was refused.
+/// Logs why a certificate was rejected, once per reason.
 fn explain(told: &RejectionLog, certificate: &CertificateDer<'_>, ours: ClusterId, error: &Error) {
     let subject = subject_of(certificate);
     // Drop the text after the second colon. It may contain a time, which would make each message
@@ -153,13 +153,12 @@ struct MemberVerifier {
 
 impl ClientCertVerifier for MemberVerifier {
     fn client_auth_mandatory(&self) -> bool {
-        // A newcomer has no certificate; the transport allows it only to join.
+        // A joining node has no certificate; the transport only lets it join.
         false
     }
 
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        // Send no hints, so that a node of another cluster shows its certificate and can be named
-        // in the log.
+        // Send no hints, so that a node of another cluster presents its certificate and can be identified in the log.
         &[]
     }
 
@@ -204,7 +203,7 @@ impl ServerCertVerifier for PeerVerifier {
     strowger_types::tls_signature_checks!();
 }
 
-/// Accepts the cluster whose authority has the pinned hash.
+/// Accepts the cluster whose CA has the pinned hash.
 #[derive(Debug)]
 struct PinVerifier {
     authority_hash: [u8; 32],
@@ -229,6 +228,8 @@ impl ServerCertVerifier for PinVerifier {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
+        // The presented CA is trusted only for its pinned hash. It is public, so the leaf must still be verified
+        // against it.
         let authority = intermediates
             .iter()
             .find(|certificate| fingerprint(certificate) == self.authority_hash)

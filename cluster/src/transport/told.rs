@@ -1,23 +1,22 @@
-//! Remembers logged refusals, so that a peer that is refused again and again is logged once.
+//! Deduplicates log messages about rejected peers.
 //!
-//! Whether a peer is refused is decided elsewhere. A peer that is accepted again is forgotten
-//! here, so that its next refusal is logged.
+//! A peer's entry is cleared once it is accepted, so that its next rejection is logged.
 
 use std::collections::HashMap;
 
 use parking_lot::Mutex;
 
-/// Most refused peers remembered. Beyond it all are forgotten and logged anew.
+/// Peers tracked. Beyond this the map is cleared, and rejections are logged again.
 const TOLD_MAX: usize = 256;
 
-/// The last refusal of each peer.
+/// The last rejection reason for each peer.
 #[derive(Debug, Default)]
 pub struct RejectionLog {
     last: Mutex<HashMap<String, String>>,
 }
 
 impl RejectionLog {
-    /// True when `why` differs from the last reason logged for `peer`.
+    /// Whether `reason` differs from the last one logged for `peer`.
     pub fn should_log(&self, peer: &str, why: &str) -> bool {
         let mut last = self.last.lock();
         if last.get(peer).is_some_and(|known| known == why) {
@@ -30,7 +29,7 @@ impl RejectionLog {
         true
     }
 
-    /// Forgets `peer`, because it was accepted.
+    /// Clears the entry of a peer that has been accepted.
     pub fn forget(&self, peer: &str) {
         self.last.lock().remove(peer);
     }

@@ -1,7 +1,7 @@
-//! Frames on a stream: one request, one answer, then the stream ends.
+//! Stream framing: one request and one response per stream.
 //!
-//! Request: kind (1 byte), body. Answer: 0 and the body, or 1 and a sentence. A request that needs
-//! no answer is a datagram instead (RFC 9221).
+//! Request: kind (1 byte), body. Response: 0 and the body, or 1 and an error message. A notification, which has no
+//! response, is a datagram instead (RFC 9221).
 
 use quinn::{RecvStream, SendStream, VarInt};
 
@@ -20,22 +20,22 @@ pub enum StreamKind {
     Snapshot = 5,
     /// Proposals for the leader.
     Propose = 6,
-    /// A command of the cluster itself, for the leader.
+    /// An internal command, for the leader.
     Own = 7,
     Lease = 8,
     /// Announces that a node has started, with its address.
     Hello = 9,
     /// Asks for the end of the peer's log.
     Position = 10,
-    /// A request of the daemon with ordinary priority.
+    /// A daemon RPC with normal priority.
     Call = 11,
-    /// A request of the daemon with low priority.
+    /// A daemon RPC with low priority.
     CallBulk = 12,
     /// Asks the leader to remove a member.
     Remove = 13,
     /// Reports a node's position and asks whether it has lost data.
     Amnesia = 14,
-    /// A new leader asks how long ago the voter heard of another leader.
+    /// A new leader asks how long ago the voter last acknowledged another leader.
     OtherLeader = 15,
     /// Asks a voter whether a node is silent.
     Silence = 16,
@@ -103,7 +103,7 @@ const REFUSED: u8 = 1;
 
 #[derive(Debug, thiserror::Error)]
 pub enum WireError {
-    /// The stream or connection ended.
+    /// The stream or connection was closed.
     #[error("{0}")]
     Stream(String),
     #[error("{0}")]
@@ -116,7 +116,7 @@ impl WireError {
     }
 }
 
-/// A first byte, then `body`.
+/// Prefixes `body` with the byte `tag`.
 pub fn frame(first: u8, body: &[u8]) -> Vec<u8> {
     let mut frame = Vec::with_capacity(1 + body.len());
     frame.push(first);
@@ -143,14 +143,14 @@ pub async fn read_response(stream: &mut RecvStream) -> Result<Vec<u8>, WireError
     }
 }
 
-/// Sends an answer and closes our side of the stream.
+/// Sends a response and closes our side of the stream.
 pub async fn send_response(stream: &mut SendStream, answer: Result<Vec<u8>, String>) {
     let (status, body) = match answer {
         Ok(body) => (OK, body),
         Err(why) => (REFUSED, why.into_bytes()),
     };
     let frame = frame(status, &body);
-    // If the peer does not read any more, it needs no answer.
+    // If the peer has stopped reading, it needs no response.
     if stream.write_chunk(frame.into()).await.is_ok() {
         let _ = stream.finish();
     }
@@ -183,7 +183,7 @@ pub async fn read_frame(stream: &mut RecvStream, max: usize) -> Result<Vec<u8>, 
 }
 
 pub const CLOSE_REFUSED: VarInt = VarInt::from_u32(1);
-/// Close code: this node is ending, or the peer's process has ended.
+/// Close code: this node is shutting down, or the peer's process has exited.
 pub const CLOSE_GONE: VarInt = VarInt::from_u32(2);
-/// Reset code of a stream: the caller does not wait for the answer any more.
+/// Stream reset code: the caller has stopped waiting for the response.
 pub const WITHDRAWN: VarInt = VarInt::from_u32(3);

@@ -1,4 +1,4 @@
-//! Which nodes may enter the cluster, and the error that each refused one gets.
+//! Admission control: which nodes may join, and the error for each rejection.
 
 use std::time::Duration;
 
@@ -40,7 +40,7 @@ fn a_token_works_once_and_every_refusal_has_its_reason() {
     std::thread::sleep(Duration::from_millis(5));
     assert!(matches!(join(&short), Err(JoinError::Expired)));
 
-    // A token of a cluster whose data was deleted and that was founded anew at the same address.
+    // A token from a cluster that was since deleted and recreated at the same address.
     let mut other = founder(|_| {});
     let stale = block(other.cluster().invite(None, minute)).expect("invite").to_string();
     other.close();
@@ -67,7 +67,7 @@ fn a_token_the_cluster_forgot_is_wrong() {
     let mut node = founder(|_| {});
     let token = block(node.cluster().invite(None, Duration::from_secs(60))).expect("invite");
     node.close();
-    // The same authority, but rows from before the token was made.
+    // The same CA, but rows from before the token was created.
     std::fs::remove_dir_all(node.dir.path().join("store")).expect("wipe");
     std::fs::remove_file(node.dir.path().join("identity/incarnations")).expect("wipe");
     node.open(|_| {});

@@ -1,4 +1,4 @@
-//! Nodes agree, keep their data, and apply a repeated request only once.
+//! Consensus, durability, and deduplication of retried requests.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -108,7 +108,7 @@ fn without_quorum_new_work_is_refused_and_leases_run_out() {
     let leader = leader_of(&nodes);
     let (one, two) = ((leader + 1) % 3, (leader + 2) % 3);
     write(nodes[leader].cluster(), "before");
-    // Otherwise the first confirmation by the new voters could come after the lease seems to have run out.
+    // Otherwise the first confirmation by the new voters could arrive after the lease appears to have expired.
     wait("the leader has its lease", || nodes[leader].cluster().lease_valid());
     nodes[one].close();
     nodes[two].close();
@@ -116,7 +116,7 @@ fn without_quorum_new_work_is_refused_and_leases_run_out() {
     wait("the lease of a leader without quorum runs out", || !alone.lease_valid());
     let outcome = block(alone.propose(b"lost".to_vec(), Duration::from_millis(500)));
     assert_eq!(outcome, Outcome::NoQuorum, "surely not appended");
-    // The answer is just as sure when the time ends in the middle of an attempt.
+    // The result is also definite when the deadline passes in the middle of an attempt.
     let hurried = (0..2_000).map(|n| async move {
         tokio::time::sleep(Duration::from_micros(250 * n)).await;
         let deadline = Duration::from_micros(100 * (n % 40));
@@ -220,7 +220,7 @@ fn busy_log_loses_nothing_with_a_spare_follower() {
         }
         written
     };
-    // Each node ends once right after a commit: the leader, the spare follower and the other one.
+    // Each node is stopped once right after a commit: the leader, the spare follower and the other one.
     for ending in 0..nodes.len() {
         let running = limits::NEWS_EAGER + 5 * limits::NEWS_LATE_BUSY;
         write_for(&nodes, running);

@@ -1,4 +1,4 @@
-//! A node that has lost data it had acknowledged never takes part again.
+//! A node that has lost acknowledged data is fenced and stays fenced.
 
 use std::path::Path;
 use std::time::Duration;
@@ -53,7 +53,7 @@ fn an_old_copy_put_back_gives_no_majority_to_anybody() {
     wait("it fences itself off", || forgot(nodes[old].cluster()));
     let number = nodes[old].cluster().node();
     wait("the leader tells", || nodes[leader].cluster().amnesiac_nodes() == [number]);
-    // Restarting it does not help, although each start raises its incarnation.
+    // Restarting does not help, although each start increments the incarnation.
     nodes[old].close();
     for _ in 0..3 {
         let config = common::config(nodes[old].dir.path(), nodes[old].address);
@@ -61,7 +61,7 @@ fn an_old_copy_put_back_gives_no_majority_to_anybody() {
         let forgot = matches!(error, Some(OpenError::FencedOff(FenceReason::Forgot { .. })));
         assert!(forgot, "{error:?}");
     }
-    // The node that lacks the entry cannot get a majority with it.
+    // The node that lacks the entry cannot form a quorum with it.
     nodes[leader].close();
     nodes[other].open(|_| {});
     let alone = nodes[other].cluster();
@@ -81,7 +81,7 @@ fn old_copy_of_the_same_incarnation_is_noticed() {
     write(nodes[leader].cluster(), "before");
     let copied = tempfile::tempdir().expect("a folder");
     copy(nodes[old].dir.path(), copied.path());
-    // It reports its position to its peers once a second.
+    // A node reports its position to its peers once a second.
     for n in 0..30 {
         write(nodes[leader].cluster(), &format!("entry-{n}"));
         std::thread::sleep(Duration::from_millis(100));
@@ -157,12 +157,12 @@ fn node_returns_after_all_its_peers_were_replaced() {
         let mut fresh = common::joiner(nodes[1].cluster());
         fresh.open(|_| {});
         nodes.push(fresh);
-        // The removal below is judged from node 4's view, which is empty until it has the log.
+        // The removal below is checked on node 4, whose view is empty until it has the log.
         let all = || [1, 3].map(|node| common::voters(nodes[node].cluster())) == [4; 2];
         wait("the new one votes", all);
         let number = nodes[gone].cluster().node();
-        // A leader that removes itself may be disconnected before it has answered, and one that
-        // has just changed its members refuses.
+        // A leader that removes itself may be disconnected before it responds, and one that has just changed the
+        // membership rejects the request.
         wait("it is a member no more", || {
             let members = nodes[3].cluster().members();
             let gone = members.iter().all(|member| member.node != number);

@@ -41,7 +41,7 @@ fn rotation_resumes_after_a_crash_and_then_refuses_the_old_ca() {
     step(&nodes[2], CaStep::Retire);
     write(nodes[2].cluster(), "rotated");
 
-    // It trusts both CAs and signs with the old one, so only its peers can refuse.
+    // Node 3 trusts both CAs and signs with the old one, so only its peers can reject the connection.
     nodes[2].close();
     fs::write(identity_file(&nodes[2]), &staged).expect("writable");
     nodes[2].open(|_| {});

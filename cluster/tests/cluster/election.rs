@@ -1,5 +1,4 @@
-//! A killed leader is replaced at once, by a single election. Commands proposed meanwhile wait
-//! for the new leader.
+//! A killed leader is replaced immediately, in a single election. Commands proposed meanwhile wait for the new leader.
 
 use std::time::{Duration, Instant};
 
@@ -14,8 +13,8 @@ fn child_node() {
     child::body(|_| {});
 }
 
-/// Hands leadership to node 1, which runs in a process of its own, and waits until the others
-/// watch it.
+/// Transfers leadership to node 1, which runs in a child process, and waits until the others' crash detectors are
+/// connected to it.
 fn child_leads(nodes: &[Node]) {
     wait("the child leads", || {
         for node in nodes {
@@ -26,14 +25,14 @@ fn child_leads(nodes: &[Node]) {
         std::thread::sleep(Duration::from_millis(50));
         nodes.iter().all(|node| node.cluster().leader() == Some(1))
     });
-    // A survivor can stand at once only if it has an entry of the dead leader.
+    // A survivor can campaign immediately only if it has an entry from the dead leader.
     write(nodes[0].cluster(), "led-by-the-child");
     wait("the survivors watch the child", || nodes.iter().all(|node| node.cluster().stats().watched.contains(&1)));
 }
 
 #[test]
 fn proposal_survives_the_death_of_the_leader() {
-    /// Shorter than a dial that gets no answer.
+    /// Shorter than the dial timeout.
     const DEADLINE: Duration = Duration::from_millis(900);
     let mut nodes = cluster_of(3, |_| {});
     let mut old = nodes.remove(0);
@@ -92,7 +91,7 @@ fn a_killed_leader_is_replaced_long_before_its_lease_ends() {
         assert_eq!(figures.term, term + 1, "one election settled it");
         let now: u64 = nodes.iter().map(|node| node.cluster().stats().forced_elections).sum();
         assert!(now > forced, "a survivor stood without waiting for the lease");
-        // Another survivor may have noticed the death first and stood for election.
+        // Another survivor may have detected the crash first and started the election.
         wait("the death was certain here as well", || {
             std::iter::from_fn(|| events.try_recv().ok()).any(|event| {
                 matches!(event, ClusterEvent::Liveness { node: 1, liveness: Liveness::Dead { certain: true, .. } })

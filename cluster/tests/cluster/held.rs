@@ -1,4 +1,4 @@
-//! Entries that change only rows which nobody else reads are written later, and are never lost by that.
+//! Entries that change only private rows are written lazily, and are never lost as a result.
 
 use std::process::Command;
 
@@ -15,7 +15,7 @@ fn is_stored(cluster: &Cluster, key: &str) -> bool {
 fn held_rows_are_written_when_somebody_needs_them() {
     let mut node = founder(|_| {});
     let cluster = node.cluster();
-    // The first write may share a batch with the founding entries, which are never held.
+    // The first write may share a batch with the bootstrap entries, which are never buffered.
     write(cluster, "first");
     write(cluster, "private-1");
     assert!(!is_stored(cluster, "private-1"));
@@ -46,7 +46,7 @@ fn held_entries_are_applied_once_after_a_crash() {
         write(node.cluster(), command);
     }
     assert!(!is_stored(node.cluster(), "private-1"));
-    // The files of a running node are what its death would leave.
+    // A copy of a running node's files is what a crash would leave.
     let left = tempfile::tempdir().expect("directory");
     let mut copying = Command::new("cp");
     copying.arg("-aT").arg(node.dir.path()).arg(left.path());

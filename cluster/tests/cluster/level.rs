@@ -1,5 +1,5 @@
-//! A program that is too old for a committed entry stops before it. A newer one continues from
-//! there with the same data. Builds whose open level differs refuse each other.
+//! A build that is too old for a committed entry halts before it, and a newer one resumes from there with the same
+//! data. Builds that define the open level differently reject each other.
 
 use strowger_cluster::{ClusterConfig, FenceReason, OpenError};
 use strowger_kit::cluster::{Counter, Node, block, cluster_of, leader_of, rows, wait, write};
@@ -18,8 +18,8 @@ fn reopen(node: &mut Node, reads: u32) -> Result<(), OpenError> {
     node.try_open(small_log, Counter::reading(reads))
 }
 
-/// Starts a program that supports only level 1 on data that needs more. It is refused at once, or
-/// fenced off when it reaches the entry.
+/// Starts a build that supports only level 1 on data that needs more. It fails to open, or is fenced when it reaches
+/// the entry.
 fn is_refused(node: &mut Node) {
     match reopen(node, 1) {
         Ok(()) => wait("it fences itself off", || is_too_old(node)),
@@ -54,7 +54,7 @@ fn older_program_stops_and_newer_one_continues() {
     is_refused(&mut nodes[old]);
     reopen(&mut nodes[old], 2).expect("level 2 is read");
     wait("it has everything", || rows(nodes[old].cluster()) == rows(nodes[other].cluster()));
-    // Its rows have level 2 now, so the older program does not even start with them.
+    // The rows are at level 2 now, so the older build does not even start.
     let refused = reopen(&mut nodes[old], 1).expect_err("its rows are of level 2");
     let too_old = matches!(refused, OpenError::FencedOff(FenceReason::TooOld(2)));
     assert!(too_old, "{refused:?}");

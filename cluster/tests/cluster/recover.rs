@@ -6,8 +6,8 @@ use rocksdb::{DB, IteratorMode, Options};
 use strowger_cluster::offline;
 use strowger_kit::cluster::{Node, cluster_of, rows, voters, wait, write};
 
-/// Removes the last `count` entries from a log. A crash can do that when the rows already contain
-/// an entry that other nodes had on disk, but this node did not yet.
+/// Removes the last `count` log entries. A crash can do that when the rows already reflect an entry that was durable on
+/// other nodes but not yet on this one.
 fn cut_off(dir: &Path, count: usize) {
     let families = ["default", "raft", "state", "crm", "crm_idx", "local"];
     let db = DB::open_cf(&Options::default(), dir.join("store"), families).expect("open");

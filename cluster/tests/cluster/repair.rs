@@ -1,4 +1,4 @@
-//! A node with a damaged or lost store is repaired from its peers, and stays the same member.
+//! A node with a corrupt or lost store is repaired from its peers, and remains the same member.
 
 use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -13,7 +13,7 @@ fn repair(node: &Node, progress: &dyn Fn(Progress)) -> Result<Progress, RepairEr
     block(repair.run(&config(node.dir.path(), node.address)))
 }
 
-/// Starts the first node, and shows that it has all rows and counts for the quorum.
+/// Starts the first node, and asserts that it has all rows and counts towards the quorum.
 fn assert_repaired(nodes: &mut [Node]) {
     assert!(!staging_dir(nodes[0].dir.path()).exists(), "no copy is left");
     nodes[0].open(|_| {});
@@ -53,7 +53,7 @@ fn interrupted_repair_resumes() {
     assert_repaired(&mut nodes);
 }
 
-/// The founder's identity names no peer, and with an empty store it would found a second cluster.
+/// The founder's identity lists no peer, and with an empty store it would bootstrap a second cluster.
 #[test]
 fn founder_without_a_store_is_repaired_only_by_a_quorum() {
     let mut nodes = cluster_of(3, |_| {});

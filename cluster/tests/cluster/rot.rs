@@ -1,4 +1,4 @@
-//! A node with damaged data is fenced off instead of serving that data.
+//! A node with corrupt data is fenced instead of serving it.
 
 use std::path::Path;
 use std::time::Duration;
@@ -56,7 +56,7 @@ fn damaged_row_fences_off_only_its_node() {
     assert!(matches!(reopened, Err(OpenError::StillFenced(why)) if why.starts_with("SW0401")));
 }
 
-/// One whole pass.
+/// Runs a full scrub pass.
 pub fn scrub(cluster: &Cluster) -> Result<(), StoreError> {
     let mut scrub = Scrub::default();
     while scrub.step(cluster, |_, _, _| true)? {}

@@ -15,7 +15,7 @@ fn child_node() {
     child::body(small_log);
 }
 
-/// Three nodes. One is closed, and so far behind that the log does not reach back to it.
+/// Three nodes, one of which is stopped and lags behind the start of the log.
 fn with_one_far_behind() -> (Vec<common::Node>, usize) {
     let mut nodes = cluster_of(3, small_log);
     write(nodes[0].cluster(), "gone-later=old");

@@ -1,4 +1,4 @@
-//! Deleted data leaves the disk of every node: rows with their keys, and the commands in the log.
+//! Deleted data is erased from every node's disk: rows with their keys, and the commands in the log.
 
 use std::path::{Path, PathBuf};
 
@@ -10,7 +10,7 @@ const VALUE: &str = "Wk93-jh2V";
 
 fn usual(_: &mut ClusterConfig) {}
 
-/// Files of a folder that contain the key or the value, which is written together with it.
+/// The files under `dir` that contain the key or its value.
 fn telling(folder: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     let files = std::fs::read_dir(folder).expect("a folder").flatten();
@@ -19,7 +19,7 @@ fn telling(folder: &Path) -> Vec<PathBuf> {
             found.extend(telling(&path));
             continue;
         }
-        // The engine may delete a file meanwhile.
+        // RocksDB may delete a file concurrently.
         let bytes = std::fs::read(&path).unwrap_or_default();
         let has = |part: &str| {
             let mut places = bytes.windows(part.len());
@@ -36,7 +36,7 @@ fn wipes(node: &Node, upto: u64) {
     let cluster = node.cluster();
     wait("it is wiped", || block(cluster.wipe(upto)).expect("the disk is whole"));
     assert!(cluster.wiped_index() >= upto);
-    // The engine deletes the files that it has replaced a moment later.
+    // RocksDB deletes compacted files shortly afterwards.
     wait("nothing tells of it", || telling(node.dir.path()).is_empty());
 }
 
@@ -62,7 +62,7 @@ fn deleted_data_leaves_the_disk_of_every_node() {
         wipes(node, index);
         assert!(!cluster.has_pending_wipe().expect("readable"));
     }
-    // The log does not reach back to it any more, so it gets a snapshot.
+    // The entries that it needs have been purged, so it gets a snapshot.
     nodes[late].open(usual);
     let cluster = nodes[late].cluster();
     wait("it is deleted", || *cluster.applied().borrow() >= index);

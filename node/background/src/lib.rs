@@ -1,5 +1,5 @@
-//! The work that a node does beside calls and requests. [`jobs`] is the durable runner, [`delivery`] sends e-mail and
-//! signed HTTP posts, and each other module has the jobs or connectors of one domain.
+//! A node's background work, outside calls and API requests. [`jobs`] is the durable job runner, [`delivery`] sends
+//! e-mail and signed HTTP posts, and each other module holds the jobs or connectors of one domain.
 
 pub mod channels;
 pub mod crm;

@@ -1,4 +1,4 @@
-//! Bundles the npm libraries of the web pages into `OUT_DIR`, from where `api/pages.rs` embeds them.
+//! Bundles the web UI's npm libraries into `OUT_DIR`, for `api/pages.rs` to embed.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -7,7 +7,7 @@ use std::{env, fs, io};
 /// The lockfile, and one entry point for each library.
 const VENDOR: &str = "../../web/vendor";
 const ENTRY_POINTS: [&str; 4] = ["htm.js", "jssip.js", "lucide.js", "preact.js"];
-/// Names an installed `node_modules`, for builds without npm or a network.
+/// Environment variable pointing to a preinstalled `node_modules`, for builds without npm or network access.
 const OFFLINE: &str = "STROWGER_NODE_MODULES";
 
 fn main() {
@@ -60,7 +60,7 @@ fn install(work: &Path) -> io::Result<PathBuf> {
     Ok(work.join("node_modules"))
 }
 
-/// Refuses a directory that was installed from another lockfile.
+/// Rejects a directory that was installed from a different lockfile.
 fn verified(modules: PathBuf, work: &Path) -> io::Result<PathBuf> {
     let locked = fs::read_to_string(work.join("package-lock.json"))?;
     let installed = fs::read_to_string(modules.join(".package-lock.json")).unwrap_or_default();

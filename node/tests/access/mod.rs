@@ -1,4 +1,4 @@
-//! Access over the real interface: every operation with every role, tokens that end, and the audit
+//! Access control through the real API: every operation with every role, token expiry and revocation, and the audit
 //! trail.
 
 use std::net::IpAddr;
@@ -18,7 +18,7 @@ use tokio_tungstenite::tungstenite::Message;
 use super::markers::requests::Values;
 use super::{Bench, Reader, SITE, bench, text_at, upload};
 
-/// A second queue, whose agent is another one.
+/// A second queue with its own agent.
 const MORE: &str = r#"[[queue]]
 name = "sales"
 [[agent]]
@@ -27,7 +27,7 @@ extension = "1002"
 queues = ["sales"]
 "#;
 
-/// An agent who is always at work, with a phone that does not register.
+/// An agent who is always signed in, with a static contact.
 pub(super) const AT_WORK: &str = r#"[[agent]]
 id = "c1"
 contact = "sip:c1@127.0.0.60:6060"
@@ -43,7 +43,7 @@ extension = "1001"
 queue = "main"
 "#;
 
-/// An extension whose phone does not register.
+/// An extension with a static contact.
 const PHONE: &str = r#"[[extension]]
 range = "1050"
 contact = "sip:1050@127.0.0.60:6060"
@@ -105,20 +105,20 @@ impl Bench {
         }
     }
 
-    /// The agent whose phone rings answers.
+    /// Answers the ringing agent leg.
     pub(super) async fn agent_answers(&self, call: CallId) {
         let leg = self.leg(call, |role| matches!(role, LegRole::Agent(_)));
         self.observe(call, vec![answered(leg)]).await;
     }
 
-    /// The first leg of a call with such a role.
+    /// The first leg whose role matches `predicate`.
     pub(super) fn leg(&self, call: CallId, is_meant: impl Fn(&LegRole) -> bool) -> LegId {
         let legs = self.context.state.read().calls[&call].legs.clone();
         let found = legs.iter().find(|leg| is_meant(&leg.role));
         found.expect("the call has such a leg").id
     }
 
-    /// The caller of a call that nobody has answered hangs up.
+    /// The caller cancels an unanswered call.
     pub(super) async fn caller_leaves(&self, call: CallId) {
         let hangs_up = Observation::LegEnded {
             leg: self.leg(call, |role| *role == LegRole::Caller),
@@ -131,7 +131,7 @@ impl Bench {
         self.observe(call, vec![hangs_up]).await;
     }
 
-    /// Reports what a node has seen of a call.
+    /// Proposes observations for a call.
     pub(super) async fn observe(&self, call: CallId, observations: Vec<Observation>) {
         let epoch = self.context.state.read().calls[&call].epoch;
         let observed = Command::CallObserved { call, epoch, observations };
@@ -139,7 +139,7 @@ impl Bench {
         assert_eq!(reply, Ok(Reply::Done));
     }
 
-    /// The status and the error code that a token gets.
+    /// The HTTP status and error code of a request made with `token`.
     pub(super) async fn status(&self, token: &str, method: &str, path: &str, body: &Value) -> (u16, String) {
         let answer = self.ask_as(Some(token), method, path, Some(body)).await;
         (answer.0, text_at(&answer.1, "/error/code").to_owned())
@@ -159,13 +159,13 @@ pub(super) fn answered(leg: LegId) -> Observation {
 
 /// A request that reaches an operation without changing anything but agent a1.
 fn request(values: &Values, operation: &'static Operation) -> (String, Value) {
-    // Each section has a policy of its own.
+    // Each section has its own policy.
     if operation.path.contains("{section}") {
         return (operation.path.replace(['{', '}'], ""), json!({}));
     }
     let request = values.templates(operation)[0].minimal();
     let body = operation.command.map_or(json!({}), |_| request.body);
-    // Without its query it names no further objects. A workbook is no text.
+    // Drop the query so that it names no other objects. Request CSV, because a workbook is binary.
     let path = request.path.split('?').next().unwrap_or_default();
     (path.replace("/figures/file", "/figures/file?format=csv"), body)
 }
@@ -195,10 +195,10 @@ async fn every_role_may_use_what_the_table_says() {
     let mut refused = 0;
     for (wish, role, scope) in tokens {
         let token = bench.token(wish.clone()).await;
-        // A backup is no text.
+        // Skip the backup, whose response is binary.
         let is_text = |one: &&Operation| role != Role::Admin || one.name != "backup";
         for operation in permissions::all().filter(is_text) {
-            // Metrics are open on this machine, and the customer is none of a live call.
+            // Metrics are public on loopback. The customer is not on a live call, so scoped tokens cannot see it.
             let is_open = operation.path == "/metrics";
             let is_hidden =
                 ["customer show", "customer visit"].contains(&operation.name) && scope != AccessScope::Everything;
@@ -368,7 +368,7 @@ async fn agents_take_back_only_callers_whom_they_hold() {
     let agent = bench.leg(call, |role| matches!(role, LegRole::Agent(_)));
     let dials = |leg: LegId, digits: &str| Observation::Dialled { leg, digits: digits.to_owned() };
     let back = json!({"id": "x", "type": "call_reconnect", "call": call.to_string()});
-    // The caller puts the agent on hold, and then it is the other way round.
+    // First the caller puts the agent on hold, then vice versa.
     let first = vec![answered(caller), dials(caller, "*2")];
     let second = vec![dials(caller, ""), dials(agent, "*2")];
     for (seen, why) in [
@@ -441,7 +441,7 @@ async fn only_administrators_let_phones_of_others_answer() {
         assert_eq!(given.0, 200, "{given:?}");
         assert_eq!(is_asked(LegRole::Supervisor(at.into())), wanted, "{at}");
     }
-    // The site says that agent a1 works at 1001. Somebody else may sit at another phone.
+    // Agent a1's configured extension is 1001. Any other phone may belong to a different user.
     for (token, at, wanted) in [(&leader, "1002", false), (&leader, "1001", true), (&bench.token, "1002", true)] {
         let sign_in = json!({"id": "x", "type": "agent_sign_in", "agent": "a1", "extension": at});
         let given = bench.status(token, "POST", "/v1/commands", &sign_in).await;
@@ -506,7 +506,7 @@ async fn a_token_and_its_stream_end_in_time() {
     let Ok(Reply::Token { token: id, .. }) = made else {
         panic!("no token: {made:?}");
     };
-    // It has the secret of the other one.
+    // The cloned spec shares the first token's secret.
     let secret = token.split_once('.').expect("id and secret").1;
     let short = format!("{id}.{secret}");
     let mut events = bench.events_as(&short, "now").await;
@@ -541,7 +541,7 @@ async fn wishes_for_tokens_are_checked() {
 }
 
 impl Reader {
-    /// The code with which the stream is closed.
+    /// Waits for the close frame and returns its code.
     async fn closed(&mut self) -> u16 {
         loop {
             if let Message::Close(Some(frame)) = self.next().await {

@@ -1,4 +1,4 @@
-//! Appointments and visits through the REST API.
+//! Appointments and on-site visits through the REST API.
 
 use serde_json::{Value, json};
 

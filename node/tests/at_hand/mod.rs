@@ -1,5 +1,5 @@
-//! The work of an agent's screen on the customer at hand, over the real interface: purchases on the card, the answer for
-//! a missing field, a lead, and a case that is kept while it is typed.
+//! Agent desktop operations on the current customer, through the API: purchases in the screen pop, missing key fields,
+//! leads and case drafts.
 
 use serde_json::{Value, json};
 
@@ -26,7 +26,7 @@ sources = ["127.0.0.50/32"]
 auth = "ip"
 "#;
 
-/// Agent c1 talks with Ann, who has bought a washing machine.
+/// Connects agent c1 to Ann, who has bought a washing machine.
 async fn talking() -> (Bench, String) {
     let bench = bench().await;
     let applied = upload(&format!("{SITE}{AT_WORK}{FIELDS}"), &[], false);
@@ -49,7 +49,7 @@ async fn talking() -> (Bench, String) {
     (bench, call.to_string())
 }
 
-/// Gives a command, and returns the status of the answer.
+/// Sends a command and returns the HTTP status.
 async fn give(bench: &Bench, token: &str, mut command: Value) -> u16 {
     command["id"] = json!("x");
     bench.status(token, "POST", "/v1/commands", &command).await.0
@@ -96,7 +96,7 @@ async fn agent_fills_in_a_key_field_and_no_other() {
     let open = (&standing["missing"], &standing["unconfirmed"]);
     assert_eq!(open, (&json!([]), &json!([])), "the agent has asked: {shown}");
 
-    // A program writes something else, and the agent asks again.
+    // An API client overwrites the value, so it needs confirming again.
     let written = json!({"name": "Ann", "fields": {"region": "south"}});
     let (status, _, text) = bench.ask("PUT", "/v1/customers/C1", Some(&written)).await;
     assert_eq!(status, 200, "{text}");
@@ -111,7 +111,7 @@ async fn agent_fills_in_a_key_field_and_no_other() {
     assert_eq!(give(&bench, &own, confirm).await, 200);
     assert_eq!(effective().await, json!(true));
 
-    // The same text as an answer says yes as well.
+    // Submitting the same value also confirms it.
     let written = json!({"name": "Ann", "fields": {"region": "north"}});
     let (status, _, text) = bench.ask("PUT", "/v1/customers/C1", Some(&written)).await;
     assert_eq!(status, 200, "{text}");
@@ -204,7 +204,7 @@ async fn agent_writes_down_who_an_unknown_caller_is() {
     let asked = text_at(&shown, "/card/standing/missing/0/name");
     assert_eq!(asked, "name", "{shown}");
     assert_eq!(shown["card"]["customer"], Value::Null);
-    // The name is saved while it is typed.
+    // The name is autosaved as it is typed.
     for (field, value, wanted) in [
         ("region", "north", 400),
         ("name", "An", 200),
@@ -245,7 +245,7 @@ async fn case_is_kept_as_typed_and_written_with_the_end() {
     wrong["outcome"] = json!("order");
     assert_eq!(give(&bench, &own, wrong).await, 400);
 
-    // The screen sends back what it was shown.
+    // The desktop submits the draft that it received.
     let end = json!({"type": "end_talk", "call": call, "outcome": "order", "done": false,
         "case": shown["draft"]["case"]});
     assert_eq!(give(&bench, &own, end).await, 200);
@@ -253,7 +253,7 @@ async fn case_is_kept_as_typed_and_written_with_the_end() {
     assert_eq!(shown["draft"], Value::Null, "{shown}");
     assert_eq!(text_at(&shown, "/call/cases/0/subject"), "It leaks");
 
-    // Agent c1 has a fixed device and no extension from which to call.
+    // Agent c1 has a static contact and no extension to call from.
     let id = text_at(&shown, "/call/cases/0/id");
     let back = json!({"type": "case_call", "case": id});
     assert_eq!(give(&bench, &own, back.clone()).await, 409);

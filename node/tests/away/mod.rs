@@ -12,7 +12,7 @@ use super::{Bench, SITE, bench, upload};
 const MAILBOX: &str = "[[extension]]\nrange = \"1050\"\n[[mailbox]]\nextension = \"1050\"\n";
 
 impl Bench {
-    /// A phone registers over TLS.
+    /// Registers a phone over TLS.
     async fn registers(&self, extension: &str) {
         let contact = ContactRequest {
             contact: format!("sip:{extension}@192.168.1.7:5061"),
@@ -39,7 +39,7 @@ impl Bench {
         assert!(matches!(reply, Ok(Reply::Registered { .. })), "{reply:?}");
     }
 
-    /// The node has started anew, and all connections to it are lost.
+    /// Simulates a node restart, which drops all its connections.
     async fn starts_anew(&self) {
         let known = self.context.state.read().nodes[&NodeId(1)].clone();
         let up = Command::NodeUp {

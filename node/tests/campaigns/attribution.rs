@@ -1,4 +1,4 @@
-//! Who sees a campaign call, and where its outcome counts.
+//! The visibility of campaign calls, and the attribution of their outcomes.
 
 use serde_json::{Value, json};
 use strowger_model::call::{Cause, LegRole};

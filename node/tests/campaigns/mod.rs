@@ -1,5 +1,4 @@
-//! Campaigns over the real interface, with the example of their page: a trial, a list, a call, and a customer who says
-//! no.
+//! Campaigns through the API, using the example from the docs: a dry run, a call list, a call and an opt-out.
 
 mod attribution;
 mod lead_columns;
@@ -10,12 +9,12 @@ use super::access::AT_WORK;
 use super::{Bench, SITE, bench, text_at, upload};
 
 const PAGE: &str = include_str!("../../../docs/supervisors/campaigns.md");
-/// The part of its rule that would make the test depend on the day.
+/// The part of the example's rule that would make the test date-dependent.
 const SEASON: &str = " and month(today) in [9, 10]";
 const CAMPAIGN: &str = "/v1/campaigns/heat-pump-check";
 const NUMBER: &str = "+493012345678";
 
-/// An agent who is always at work, at a phone that does not register, and a way outside.
+/// An agent who is always signed in at an extension with a static contact, and an outbound route.
 const AT_PHONE: &str = r#"[[extension]]
 range = "1050"
 contact = "sip:1050@127.0.0.60:6060"
@@ -41,18 +40,19 @@ async fn put(bench: &Bench, path: &str, wish: Value) {
     assert_eq!(status, 200, "{path}: {text}");
 }
 
-/// The company of the page, with a customer who has had a heat pump for two years, and one with another thing.
+/// The documented example site, with one customer who bought a heat pump two years ago and one who bought another
+/// product.
 async fn exchange() -> Bench {
     exchange_with("").await
 }
 
-/// The same, with `more` appended to the campaign's section.
+/// Like [`campaign_bench`], with `extra` appended to the campaign's section.
 async fn exchange_with(more: &str) -> Bench {
     let bench = bench().await;
     let (_, example) = PAGE.split_once("```toml\n").expect("the page has an example");
     let (example, _) = example.split_once("```").expect("it has an end");
     assert!(example.contains(SEASON), "{example}");
-    // Its customers live in Germany.
+    // The example's customers are in Germany.
     let own = SITE.replace("[tenant]\n", "[tenant]\ncountries = [\"DE\"]\n");
     let site = format!("{own}{AT_PHONE}{}{more}", example.replace(SEASON, ""));
     let applied = upload(&site, &[], false);
@@ -77,7 +77,7 @@ async fn exchange_with(more: &str) -> Bench {
     bench
 }
 
-/// A trial names one of two customers, and makes nothing. Then that customer comes on the list once.
+/// A dry run matches one of two customers and creates nothing. An import then lists that customer once.
 async fn fill_list(bench: &Bench) {
     let tried = bench.get(&format!("{CAMPAIGN}/try")).await;
     let counts = ["customers", "found", "callable"].map(|name| tried[name].as_u64());
@@ -99,7 +99,7 @@ async fn fill_list(bench: &Bench) {
     assert_eq!(text_at(&tasks, "/tasks/0/name"), "Ann", "{tasks}");
 }
 
-/// Agent d1 calls the customer for an own case, and sees the case of a colleague meanwhile.
+/// Agent d1 calls the customer about their own case, and can see a colleague's case during the call.
 async fn call_for_case(bench: &Bench, own: &str) {
     let mut cases = Vec::new();
     for owner in ["d1", "a1"] {
@@ -120,7 +120,7 @@ async fn call_for_case(bench: &Bench, own: &str) {
     assert_eq!(seen.0, 200, "{}", seen.1);
 }
 
-/// A call for tomorrow is not due yet, until a supervisor wants it now.
+/// A task due tomorrow is not dialled until a supervisor reschedules it to now.
 async fn make_tomorrow_now(bench: &Bench) {
     let tomorrow = jiff::Timestamp::now() + jiff::SignedDuration::from_hours(24);
     let tomorrow = tomorrow.to_string();

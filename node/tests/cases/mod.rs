@@ -1,15 +1,14 @@
-//! Cases over the real interface: from the talk in which a customer complains to the closed case, and the people who
-//! see it.
+//! Cases through the API: their lifecycle from the call to closure, and their visibility.
 
 use serde_json::{Value, json};
 
 use super::access::AT_WORK;
 use super::{Bench, SITE, bench, text_at, upload};
 
-/// An outcome that opens a complaint, if the agent writes none.
+/// An outcome that opens a complaint unless the agent has entered one.
 const OUTCOMES: &str = "[[outcome]]\nname = \"complaint\"\ncase = \"complaint\"\n";
 
-/// Agent c1 talks with Ann.
+/// Connects agent c1 to Ann.
 async fn talking() -> (Bench, String) {
     let bench = bench().await;
     let applied = upload(&format!("{SITE}{AT_WORK}{OUTCOMES}"), &[], false);
@@ -97,7 +96,7 @@ async fn mistakes_about_a_case_are_told_and_change_nothing() {
         let (status, _, text) = bench.ask("POST", "/v1/cases", Some(&wish)).await;
         assert!(status == wanted && text.contains(told), "{wish}: {text}");
     }
-    // Another agent's customer is not told by a case that names her.
+    // Opening a case must not disclose another agent's customer.
     let hers = json!({"kind": "repair", "customer": "C1"});
     let refused = bench.status(&own, "POST", "/v1/cases", &hers).await;
     assert_eq!(refused, (403, "SW0650".to_owned()));

@@ -32,7 +32,7 @@ queue = "zeta-sales"
 hours = "calls"
 "#;
 
-/// An edit, and a part of its error; none if it succeeds.
+/// One edit per line, with a substring of its expected error, or nothing if it succeeds.
 const EDITS: &str = "
 create new queue=zeta-sales | `queue` is in scope
 create new queue= | `queue` is in scope

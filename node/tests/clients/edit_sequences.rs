@@ -139,7 +139,7 @@ impl Run {
         self.scope.client.is_some() || !self.scope.queues.is_empty()
     }
 
-    /// `None` if the step is refused. Forwards bypass the API, as they do from an agent's phone.
+    /// Applies a step; `None` if it is rejected. Forwards bypass the API, as they do from an agent's phone.
     fn take(&mut self, step: &str, dice: &mut Dice) -> Option<()> {
         let words: Vec<&str> = step.split(' ').collect();
         if words[0] == "forward" {
@@ -184,7 +184,7 @@ impl Run {
         Some(())
     }
 
-    /// True if a call to this number gets to a trunk or, for a scoped supervisor, to the other client.
+    /// True if a call to this number reaches a trunk or, for a scoped supervisor, the other client.
     fn escapes(&mut self, number: &str) -> bool {
         let Reply::Call { call, .. } = self.world.invite_at(1, "1003", number) else {
             return false;
@@ -198,7 +198,7 @@ impl Run {
             || self.is_scoped() && row.visit.is_some_and(|visit| visit.queue.as_str() == "other")
     }
 
-    /// A right that the supervisor did not have at the start.
+    /// A privilege that the supervisor did not have at the start.
     fn gained_right(&mut self) -> Option<&'static str> {
         let (site, mailbox) = (Arc::clone(&self.versions.last()?.0), (tenant(), "1011".into()));
         let own = || site.agents.values().filter(|agent| agent.queues.contains(&"main".into()));

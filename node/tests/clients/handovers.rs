@@ -1,4 +1,4 @@
-//! Names that are reused or move to another client, and offboarding, as the API shows them.
+//! Reused names, names that move to another client, and offboarding, through the API.
 
 use serde_json::{Value, json};
 use strowger_api::ops;
@@ -82,7 +82,7 @@ impl Centre {
         response
     }
 
-    /// Applies the first site with one replacement.
+    /// Applies the initial site with one text replacement.
     async fn apply(&self, old: &str, new: &str) -> Value {
         self.post("/v1/site", edited(old, new)).await
     }
@@ -104,7 +104,7 @@ impl Centre {
         text_at(&session, "/token").to_owned()
     }
 
-    /// The read operations and events that show a token something of g1's work.
+    /// The read operations and events that expose any of g1's work to a token.
     async fn traces(&self, token: &str) -> Vec<String> {
         let reads = ops::all().filter(|one| one.method == "GET" && one.path.starts_with("/v1"));
         let mut paths: Vec<String> =
@@ -140,7 +140,7 @@ impl Centre {
         }
     }
 
-    /// SQL shows g1's call, review and case exactly if their own routes do.
+    /// The saved report includes g1's call, review and case exactly when their REST routes expose them.
     async fn assert_saved_report_agrees(&self, token: &str) {
         let get = async |path: &str| self.bench.ask_as(Some(token), "GET", path, None).await;
         let (status, _, report) = get("/v1/saved-reports/ids").await;
@@ -278,7 +278,7 @@ async fn an_invitation_opens_no_calls_beyond_the_inviters_queues() {
     let supervisor = centre.supervisor(json!({"queues": ["desk"]})).await;
     let claim = json!({"queues": ["desk"]});
     assert_eq!(centre.bench.status(&supervisor, "PATCH", "/v1/site/objects/agent/g1", &claim).await.0, 200);
-    // These have the agent's totals, which the supervisor sees too.
+    // These expose the agent's totals, which the supervisor sees too.
     let traces = centre.traces(&centre.invite(&supervisor).await).await;
     assert!(traces.iter().all(|trace| trace == "/v1/desk" || trace == "/v1/agents"), "{traces:?}");
 }
@@ -455,7 +455,7 @@ async fn statistics_stay_with_the_client_that_owned_the_queue() {
     ];
     let (to_acme, rename) = (("client = \"zeta\"", "client = \"acme\""), ("zeta-sales", "renamed"));
     let mut expected = [0, 1];
-    // More changes than a name has terms. After the rename, the move reuses the name.
+    // More changes than the ownership periods stored per name. After the rename, the move reuses the name.
     for ((old, new), owner) in [(to_acme, 0), (rename, 1), (to_acme, 0)].repeat(6) {
         centre.apply(old, new).await;
         recorded_call(&centre.bench).await;

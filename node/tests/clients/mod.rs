@@ -1,4 +1,4 @@
-//! An exchange whose agents serve two companies, and a token of one of them.
+//! Multi-client sites: agents serve two clients, and a token is scoped to one of them.
 
 mod billing;
 mod campaigns;
@@ -14,7 +14,7 @@ use strowger_service::clients::billing::BillingMonth;
 
 use super::{Bench, SITE, bench, text_at, upload};
 
-/// The queue main answers for acme, and another one for zeta. Zorro serves both.
+/// Queue `main` belongs to acme and another queue to zeta. Agent `zorro` serves both.
 fn site() -> String {
     let own = SITE.replace("name = \"main\"", "name = \"main\"\nclient = \"acme\"");
     let more = r#"[[client]]
@@ -43,7 +43,7 @@ queues = ["main", "zeta-sales"]
 }
 
 impl Bench {
-    /// An exchange for two companies, with more lines in its site.
+    /// A bench with two clients, and `extra` appended to the site.
     pub(super) async fn for_two(more: &str, files: &[(&str, &[u8])]) -> Self {
         let bench = bench().await;
         let applied = upload(&format!("{}{more}", site()), files, false);
@@ -52,7 +52,7 @@ impl Bench {
         bench
     }
 
-    /// Calls and queues of others are answered for as if they were not there.
+    /// Asserts that other clients' calls and queues get the same responses as nonexistent ones.
     async fn hides(&self, token: &str, foreign: [CallId; 2]) {
         let answer = async |path: &str, name: &str| {
             let path = path.replace("NAME", name);
@@ -71,8 +71,7 @@ impl Bench {
         assert_eq!(answer(path, "zeta-sales").await, wanted);
     }
 
-    /// The statement of acme leads to its calls, and says what has changed since it was sent. `live` ends
-    /// meanwhile.
+    /// Asserts that acme's statement links to its calls, and reports changes since it was sent. Ends the `live` call.
     async fn tells_the_month(&self, token: &str, [live, over]: [CallId; 2]) {
         let ask = async |path: &str| self.ask_as(Some(token), "GET", path, None).await;
         let path = "/v1/clients/acme/statements/now";
@@ -88,7 +87,8 @@ impl Bench {
         let mut abandoned = figures.filter(|one| text_at(one, "/name") == "abandoned");
         let abandoned = abandoned.next().expect("it is shown");
         assert_eq!(abandoned["value"], json!(1));
-        // The same list comes here in one piece. The token is a reader's, to whom other answers hide numbers.
+        // Use the paged endpoint, which returns the same list unchunked. Other responses mask numbers for a reader
+        // token.
         let calls = text_at(abandoned, "/calls").replace("/cdrs?", "/cdrs/page?");
         let (_, behind, text) = ask(&calls).await;
         assert_eq!(text_at(&behind, "/records/0/call"), over.to_string(), "{text}");
@@ -119,7 +119,7 @@ impl Bench {
         assert!(status == 200 && page.contains("<!doctype html>"), "{page}");
     }
 
-    /// A call to each company that goes on, and one whose caller gave up: first those of zeta.
+    /// Creates one live and one abandoned call per client, zeta's first.
     async fn calls_of_two(&self) -> [[CallId; 2]; 2] {
         let mut calls = Vec::new();
         for number in ["994499449", "4008"] {
@@ -156,7 +156,7 @@ async fn a_client_sees_its_own_figures_calls_and_records() {
     let records = list("/v1/cdrs/page").await;
     assert_eq!(text_at(&records, "/records/0/call"), over.to_string());
     assert_eq!(records["records"].as_array().map(Vec::len), Some(1));
-    // Live figures and those of today are the same here: the cluster is younger than the day.
+    // Live and today's statistics are equal here, because the cluster was created today.
     let since = "/v1/figures/intervals?by=whole&from=today";
     for of in ["queue", "client"] {
         let live = list(&format!("/v1/figures?of={of}")).await;

@@ -1,4 +1,4 @@
-//! Changes of a user's role and scope.
+//! Changes to a user's role and scope.
 
 use serde_json::{Value, json};
 
@@ -28,7 +28,7 @@ async fn set(bench: &Bench, token: &str, name: &str, edit: Value) -> u16 {
     bench.status(token, "PATCH", &format!("/v1/users/{name}"), &edit).await.0
 }
 
-/// The queues that sue sees after a new login.
+/// The queues that user `sue` sees after a new login.
 async fn queues(bench: &Bench) -> Vec<Value> {
     let sue = session(bench, "/v1/login", json!({"user": "sue", "password": PASSWORD})).await;
     let (_, list, text) = bench.ask_as(Some(&sue), "GET", "/v1/queues", None).await;

@@ -1,4 +1,4 @@
-//! Tables of customers that the exchange copies by itself, from a web server and from a database.
+//! Scheduled CRM sync of customer tables, from an HTTP server and from a database.
 
 mod paging;
 
@@ -19,12 +19,12 @@ use super::{Bench, SITE, bench, free_port, text_at, upload};
 
 const DAY_MS: u64 = 86_400_000;
 
-/// A web server with one file.
+/// A mock HTTP server that serves one file.
 struct Web {
     address: SocketAddr,
-    /// The status, the name of the present state, and the file.
+    /// The response status, ETag and body.
     file: Mutex<(u16, &'static str, &'static str)>,
-    /// Requests so far, with their headers.
+    /// The headers of the requests received so far.
     asked: Mutex<Vec<String>>,
 }
 
@@ -52,7 +52,7 @@ impl Web {
                     "HTTP/1.1 {status} X\r\nETag: \"{state}\"\r\nContent-Length: {length}\r\n\
                      Connection: close\r\n\r\n{file}"
                 );
-                // The other side may have given up.
+                // The client may have disconnected.
                 let _ = stream.write_all(answer.as_bytes());
             }
         });
@@ -65,14 +65,14 @@ impl Web {
 }
 
 impl Bench {
-    /// Puts a site in force that has a table copied.
+    /// Applies a site with one CRM sync.
     async fn copies(&self, from: &str, files: &[(&str, &[u8])]) {
         let site = format!("{SITE}[[copy]]\nname = \"people\"\n{from}\n");
         let (status, _, text) = self.ask("POST", "/v1/site", Some(&upload(&site, files, false))).await;
         assert_eq!(status, 200, "{text}");
     }
 
-    /// Has the table copied that is due `days` from now. Returns how it stands then.
+    /// Runs the sync as if `days` had passed, and returns its status.
     async fn copied(&self, days: u64, told: &mut BTreeSet<CopyName>) -> Value {
         let now = self.context.state.read().meta.now.plus(days * DAY_MS);
         sync::run_once(&self.context, now, told).await;
@@ -86,7 +86,7 @@ impl Bench {
     }
 }
 
-/// The counts of a copy: rows, created, updated, refused.
+/// The counters of a sync: rows, created, updated, rejected.
 fn counts(copy: &Value) -> [u64; 4] {
     let names = ["rows", "created", "updated", "rejected"];
     names.map(|name| copy.get(name).and_then(Value::as_u64).expect(name))
@@ -158,11 +158,11 @@ async fn a_table_that_cannot_be_copied_harms_nothing_and_is_told() {
     bench.context.stop.cancel();
 }
 
-/// The program for databases, until it is dropped.
+/// A running `strowger-sql` connector, killed on drop.
 pub(super) struct Program(Child);
 
 impl Program {
-    /// Starts it in a folder, with sections for what it answers. It listens at this address when this returns.
+    /// Starts the connector in `dir` with these config sections, and waits until it listens on `address`.
     pub(super) async fn start(folder: &Path, address: SocketAddr, sections: &str) -> Self {
         let config = format!("[strowger-sql]\nlisten = {address}\nsecret_file = own.secret\n{sections}");
         for (name, text) in [("sql.ini", config.as_str()), ("own.secret", "geheim\n")] {
@@ -184,13 +184,13 @@ impl Program {
 
 impl Drop for Program {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // It may have exited already.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
 }
 
-/// Changes the database of a folder.
+/// Runs an SQL script on `crm.db` in `dir`.
 pub(super) fn sql(folder: &Path, text: &str) {
     let script = "import sqlite3, sys; sqlite3.connect('crm.db').executescript(sys.argv[1])";
     let done = Command::new("python3").current_dir(folder).args(["-c", script, text]).status();

@@ -1,4 +1,4 @@
-//! What CRM connectors and the embedded desktop rely on.
+//! CTI behaviour that CRM connectors and the embedded desktop rely on.
 
 use serde_json::json;
 use strowger_model::call::LegRole;
@@ -31,7 +31,7 @@ strip = 1
 trunk = "carrier"
 "#;
 
-/// The bench and Ann's token.
+/// Starts a bench, and returns it with agent Ann's token.
 async fn start() -> (Bench, String) {
     let bench = bench().await;
     let site = format!("{SITE}{CTI}").replace("[tenant]\n", "[tenant]\ncountry = \"49\"\narea = \"30\"\n");

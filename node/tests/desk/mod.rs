@@ -1,4 +1,4 @@
-//! The screen of an agent over the real interface: from the ring to the outcome, and calls for help.
+//! The agent desktop through the API: a call from ringing to wrap-up, and help requests.
 
 mod cti;
 mod lists;
@@ -11,7 +11,7 @@ use strowger_model::ids::LegId;
 use super::access::{AT_WORK, answered};
 use super::{Bench, SITE, bench, text_at, upload};
 
-/// The keys of the queue.
+/// The queue's settings.
 const QUEUE: &str = r#"name = "main"
 outcome = "forced"
 client = "acme"
@@ -19,7 +19,7 @@ script = "order"
 pop = "https://crm.example/{customer}?n={number}"
 "#;
 
-/// Things that agents see or choose.
+/// The configuration that the desktop displays.
 const WORKPLACE: &str = r#"[[client]]
 name = "acme"
 title = "Acme"
@@ -49,7 +49,7 @@ async fn exchange() -> Bench {
     bench
 }
 
-/// Gives a command and returns the status of the answer.
+/// Sends a command and returns the HTTP status.
 async fn give(bench: &Bench, token: &str, mut command: Value) -> u16 {
     command["id"] = json!("x");
     let path = "/v1/commands";
@@ -74,8 +74,8 @@ pub(super) fn ended(leg: LegId) -> Observation {
     }
 }
 
-/// An agent may say during the ring that the caller is nobody known, and cannot choose a customer with another
-/// number. An administrator can.
+/// While ringing, an agent may mark the caller as unknown, but cannot link a customer with another number. An
+/// administrator can.
 async fn customer_is_chosen(bench: &Bench, own: &str, call: &str) {
     let with = |id: Value| json!({"type": "call_customer", "call": call, "customer": id});
     assert_eq!(give(bench, own, with(Value::Null)).await, 200);
@@ -83,7 +83,7 @@ async fn customer_is_chosen(bench: &Bench, own: &str, call: &str) {
     assert_eq!(give(bench, &bench.token, with(json!("C1"))).await, 200);
 }
 
-/// A pause during a talk begins when that is over, and the answer says so. It can be called off.
+/// A pause requested during a call is deferred until it ends, as the response indicates. It can be cancelled.
 async fn pause_waits(bench: &Bench, own: &str) {
     let pause = json!({"id": "x", "type": "agent_pause", "agent": "c1", "reason": ""});
     let (_, paused, text) = bench.ask("POST", "/v1/commands", Some(&pause)).await;
@@ -119,7 +119,7 @@ async fn a_desk_goes_with_the_call_from_ring_to_outcome() {
         assert_eq!(text_at(&desk, place), wanted, "{place}: {desk}");
     }
 
-    // The phone is called anew, and answers by itself.
+    // Answering from the desktop re-rings the phone with auto-answer.
     let rings = bench.leg(id, |role| matches!(role, LegRole::Agent(_)));
     let answer = json!({"type": "answer", "call": call});
     let decline = json!({"type": "decline", "call": call});
@@ -234,7 +234,7 @@ async fn customers_are_found_by_any_word_of_their_name() {
         let put = bench.ask("PUT", &path, Some(&json!({ "name": name }))).await;
         assert_eq!(put.0, 200, "{}", put.2);
     }
-    // 娜娜
+    // The percent-encoded query is 娜娜.
     for (query, wanted) in [
         ("name=meyer", &["C1", "C2"][..]),
         ("name=meyer&limit=1", &["C1"]),
@@ -255,9 +255,9 @@ async fn customers_are_found_by_any_word_of_their_name() {
 async fn usual_questions_are_found_in_every_writing() {
     let bench = exchange().await;
     let own = bench.token(json!({"role": "agent", "agent": "c1"})).await;
-    // 保修
+    // The percent-encoded query is 保修.
     for (words, wanted) in [
-        // The company has written its own number there: it is for callers.
+        // The company's own number in an answer is meant for callers, so it is not masked.
         ("guarantee&numbers=last4", "Two years: call +49 30 12345678."),
         ("%E4%BF%9D%E4%BF%AE", "两年。"),
     ] {
@@ -292,7 +292,7 @@ async fn page_of_an_agent_gets_the_login_of_a_phone() {
     assert_eq!(phone["servers"], json!(["ws://127.0.0.1:5080"]));
     assert!(text_at(&phone, "/login").starts_with("page-tok_"), "{text}");
     assert_eq!(text_at(&phone, "/password").len(), 20);
-    // An administrator is no agent, and the phone of the other one does not register.
+    // An administrator is not an agent, and c1 has a static contact instead of an extension.
     for (token, expected) in [(&bench.token, 400), (&device, 409)] {
         let refused = bench.ask_as(Some(token), "POST", path, None).await;
         assert_eq!(refused.0, expected, "{}", refused.2);

@@ -11,7 +11,7 @@ use super::{Bench, SITE, bench_with, text_at, upload};
 
 const DEVICE: &str = "[[extension]]\nrange = \"2001\"\ncontact = \"sip:2001@127.0.0.60:5080\"\nqualify_s = 0\n";
 
-/// Commands of the kind `failing` are not applied, as if the node had died before them.
+/// Commands of the kind `failing` are not applied, as if the node had crashed before them.
 async fn started(failing: &'static str) -> Bench {
     let bench = bench_with(Some(Arc::new(move |step: &Step| assert_ne!(step.kind, failing)))).await;
     let (status, _, text) = bench.ask("POST", "/v1/site", Some(&upload(&format!("{SITE}{DEVICE}"), &[], false))).await;
@@ -25,7 +25,7 @@ async fn send_as(bench: &Bench, token: &str, key: &str, request: &str, body: &Va
     bench.ask_as(Some(&headers), method, path, Some(body)).await
 }
 
-/// Sends a request three times at once and then again, and returns the one response.
+/// Sends a request three times concurrently and once more, and returns the response that all must share.
 async fn repeated(bench: &Bench, request: &str, body: Value) -> Value {
     let send = || send_as(bench, &bench.token, request, request, &body);
     let concurrent = join_all([send(), send(), send()]).await;

@@ -38,7 +38,7 @@ impl Bench {
     }
 }
 
-/// Each job misbehaves as its name says, until the queue is repaired.
+/// A mock queue whose jobs fail as their names indicate, until it is repaired.
 struct Scripted {
     pending: std::sync::Mutex<Vec<&'static str>>,
     is_repaired: AtomicBool,

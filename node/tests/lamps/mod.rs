@@ -1,4 +1,4 @@
-//! Busy lamps over real SIP: a phone subscribes to a colleague's extension and is told about calls.
+//! BLF over real SIP: a phone subscribes to another extension and is notified of its calls.
 
 use std::collections::VecDeque;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -28,7 +28,7 @@ use super::{Bench, SITE, bench, free_port, text_at, upload};
 const SDP: &str = "v=0\r\no=a 1 1 IN IP4 127.0.0.1\r\ns=-\r\nc=IN IP4 127.0.0.1\r\nt=0 0\r\n\
     m=audio 4000 RTP/AVP 0\r\n";
 
-/// An exchange with telephony.
+/// A test node with telephony running.
 struct Exchange {
     bench: Bench,
     server: SocketAddr,
@@ -50,7 +50,7 @@ async fn exchange() -> Exchange {
     }
 }
 
-/// Starts telephony, and waits until it serves.
+/// Starts telephony and waits until it serves SIP.
 async fn telephony(bench: &Bench, port: u16) -> Telephony {
     let context = &bench.context;
     let telephony = Telephony::start(TelephonyDeps {
@@ -114,12 +114,12 @@ impl Exchange {
     }
 }
 
-/// The phone with the lamp.
+/// A phone that subscribes to dialog state.
 struct Lamp {
     socket: UdpSocket,
     account: Credentials,
     server: SocketAddr,
-    /// The last request, whose dialog the next one goes on with.
+    /// The last successful SUBSCRIBE and its response, whose dialog a refresh reuses.
     last: Option<(Request, Response)>,
     cseq: u32,
     reports: VecDeque<Request>,
@@ -138,7 +138,7 @@ impl Lamp {
         }
     }
 
-    /// Subscribes to an extension, or renews that.
+    /// Subscribes to an extension, or refreshes the subscription.
     async fn subscribe(&mut self, extension: &str, event: &str, expires_s: u32) -> Response {
         let local = self.socket.local_addr().expect("bound");
         let watched = Uri::sip(Some(extension), "demo.invalid", None);
@@ -182,7 +182,7 @@ impl Lamp {
         }
     }
 
-    /// The next message; a request is answered.
+    /// Receives the next message, answering a NOTIFY with 200.
     async fn receive(&self) -> Message {
         let mut buffer = vec![0; 65_535];
         let (length, from) =
@@ -196,7 +196,7 @@ impl Lamp {
         message
     }
 
-    /// The next report: its number, the state of the subscription, and its document.
+    /// The next NOTIFY's CSeq, Subscription-State and body.
     async fn told(&mut self) -> (u32, String, String) {
         let report = match self.reports.pop_front() {
             Some(report) => report,
@@ -253,7 +253,8 @@ async fn a_lamp_follows_the_calls_of_a_colleague() {
     assert!(free.contains("<state>terminated</state>"), "{free}");
     assert!(first < second && second < third && third < fourth);
 
-    // As another node that takes over, it knows only the rows. A takeover is an entry of the log.
+    // Like a node after failover, the restarted telephony has only the replicated rows. A failover appends a log entry,
+    // hence the tick.
     exchange.telephony.stop().await;
     let entry = exchange.bench.context.commands.propose(&Command::Tick, DEADLINE);
     entry.await.expect("committed");
@@ -271,7 +272,7 @@ async fn a_lamp_follows_the_calls_of_a_colleague() {
     exchange.stop().await;
 }
 
-/// Strangers, other events and wrong numbers leave no subscription.
+/// Bad credentials, unsupported event packages and unknown extensions create no subscription.
 async fn refuses(exchange: &Exchange) {
     let mut lamp = Lamp::of(exchange, "1003").await;
     let unknown = lamp.subscribe("1003", "conference", 600).await;
@@ -289,7 +290,7 @@ async fn refuses(exchange: &Exchange) {
     let is_empty = || exchange.bench.context.state.read().subscriptions.is_empty();
     assert!(is_empty());
 
-    // A look without a subscription.
+    // A one-time fetch with `Expires: 0` creates no subscription.
     let mut once = Lamp::of(exchange, "1003").await;
     assert_eq!(once.subscribe("1002", "presence", 0).await.status, 200);
     let (_, state, presence) = once.told().await;

@@ -57,7 +57,7 @@ impl Follower {
     }
 }
 
-/// Without the fields that depend on the time of the request.
+/// Indexes rows by `key`, dropping the fields that depend on the request time.
 fn by_key(list: &Value, key: &str) -> BTreeMap<String, Value> {
     let rows = list.as_array().expect("a list").iter().cloned();
     rows.map(|mut row| {
@@ -74,7 +74,7 @@ async fn post(bench: &Bench, path: &str, body: Value) {
     assert_eq!(status, 200, "{text}");
 }
 
-/// With more agents than one refresh sweeps.
+/// Applies a site with agents up to `last_agent`, which may be more than one refresh covers.
 async fn apply(bench: &Bench, last_agent: &str) {
     let site = format!(
         "{SITE}[[queue]]\nname = 'sales'\n[[agent]]\nrange = 's001-{last_agent}'\ncontact = 'sip:{{id}}@127.0.0.60:6060'\nqueues = ['sales']\n"

@@ -1,4 +1,4 @@
-//! What integrators rely on in every operation: strict requests, enums, renamed paths and filters.
+//! The API contract of every operation: strict request handling, enums, renamed paths and filters.
 
 use std::collections::BTreeSet;
 
@@ -29,7 +29,7 @@ async fn send_strict(bench: &Bench, request: &Request) -> String {
     response
 }
 
-/// Adds the values that their enum lacks.
+/// Appends an error for each value that its schema's enum lacks.
 fn check_enums(document: &Value, schema: &Value, value: &Value, faults: &mut Vec<String>) {
     if schema.is_null() || value.is_null() {
         return;

@@ -28,7 +28,7 @@ pub(super) async fn replay(fixture: &Fixture, token: &str, agent: &str) -> Vec<V
     }
 }
 
-/// No event type shows the second client an entity or an author of the first.
+/// Asserts that no event type exposes an entity or author of the first client to the second.
 pub(super) async fn assert_catalogue_is_scoped(fixture: &Fixture) {
     let (bench, foreign, agent) = (&fixture.bench, &fixture.variables[0], fixture.variables[2].get("agent"));
     let all = json!(replay(fixture, &bench.token, &agent).await).to_string();

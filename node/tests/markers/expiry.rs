@@ -24,7 +24,7 @@ const HOUR_MS: u64 = DAY_MS / 24;
 pub(super) fn assert_expiry(fixture: &Fixture) {
     let planted = fixture.snapshot();
     let mut checkpoints = BTreeMap::<u64, Vec<(Table, bool)>>::new();
-    // FAQ counts, which are nobody's data, are pruned only when another question is viewed.
+    // FAQ counts hold no personal data, and are pruned only when another question is viewed.
     for declared in tables::all().filter(|one| one.table() != Table::Faq) {
         let Some(period) = declared.period() else {
             continue;
@@ -69,7 +69,7 @@ fn is_ageing(planted: &Snapshot, row: &RawRow<'_>) -> bool {
             .any(|index| keys::parse_by_age(index.key).is_some_and(|aged| aged.2 == row.key)),
         // Voicemail audio has the mailbox's period.
         Table::Recording => RECORDING.decode(row.key, row.value).is_some_and(|row| !row.is_message),
-        // An import's totals stay.
+        // An import's totals are retained.
         Table::CustomerImport => row.identifies(&SUBJECT),
         _ => true,
     }

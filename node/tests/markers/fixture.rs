@@ -1,4 +1,4 @@
-//! A node on which `plant.txt` has run.
+//! A test node seeded by `plant.txt`.
 
 use std::collections::BTreeMap;
 use std::io::{Cursor, Read};
@@ -63,7 +63,7 @@ impl Drop for Fixture {
 }
 
 impl Fixture {
-    /// Plants on a site with these additional sections.
+    /// Seeds the marked data on a site with these additional sections.
     pub async fn plant(sections: &str) -> Self {
         let bench = bench().await;
         crate::say::install(&bench);
@@ -200,7 +200,7 @@ impl Fixture {
         }
     }
 
-    /// Reports what the parties of a call do.
+    /// Simulates an action by the parties of a call.
     pub async fn signal(&self, call: CallId, verb: &str, digit: &str) {
         let Some(row) = self.bench.context.state.read().calls.get(&call).cloned() else {
             return;
@@ -241,7 +241,7 @@ impl Fixture {
         }
     }
 
-    /// What occurs only in the first client's data: its names, its customers' markers, and the IDs of its rows.
+    /// Strings that occur only in the first client's data: its names, its customers' markers and its row IDs.
     pub fn first_client_markers(&self) -> Vec<String> {
         let ids = self.variables[..2].iter().flat_map(Variables::values).filter(|value| numeric_id(value).is_some());
         let texts = [

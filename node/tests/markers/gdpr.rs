@@ -43,7 +43,7 @@ async fn every_table_holds_what_it_declares() {
         match (declared.personal_data(), rows().find(|row| row.identifies(&SUBJECT))) {
             (PersonalData::None, Some(row)) => faults.push(format!("undeclared personal data in {row}")),
             (PersonalData::None, None) | (_, Some(_)) => {}
-            // A row of IDs or hashes has no room for a marker, but leads to a planted parent.
+            // A row of IDs or hashes cannot hold a marker, but references a seeded parent.
             (PersonalData::Derived, None) if has_client => {}
             // Encrypted; the idempotency tests erase it.
             (PersonalData::Derived, None) if table == Table::Idempotency => {}
@@ -89,7 +89,7 @@ async fn erasure_and_merge_reach_the_reporting_database() {
     assert_exact(context, copy, "erased");
 }
 
-/// The export has all of the subject's markers, and nobody else's.
+/// The export has all of the subject's markers, and no other person's.
 async fn assert_export(fixture: &Fixture) {
     let stored = fixture.snapshot();
     let path = format!("/v1/person/data?customer={}", fixture.variables[0].get("customer"));
@@ -112,7 +112,7 @@ async fn assert_export(fixture: &Fixture) {
         let lines = export.lines().filter(|line| line.contains(marker)).take(5);
         faults.extend(lines.map(|line| format!("the export discloses {marker}: {line:.600}")));
     }
-    // Rows that have only the number cannot be told apart by a marker.
+    // Rows that hold only the number have no marker, so check that no section is empty.
     let start = export.find("{\"made_at\"").expect("data.json");
     let data: Value =
         serde_json::Deserializer::from_str(&export[start..]).into_iter().next().expect("a value").expect("JSON");
@@ -121,7 +121,7 @@ async fn assert_export(fixture: &Fixture) {
     assert_none(faults);
 }
 
-/// An erasure removes all of the subject's markers and nobody else's, and its receipt counts the rows.
+/// An erasure removes all of the subject's markers and no other person's, and its receipt counts the rows.
 async fn assert_erasure(fixture: &Fixture) {
     let before = fixture.snapshot();
     erase(fixture).await;
@@ -186,7 +186,7 @@ fn miscounts(receipt: &Value, before: &Snapshot, after: &Snapshot) -> Vec<String
                 // Unrelated alarms may clear meanwhile.
                 None if table == Table::Alarm && !row.identifies(&SUBJECT) => {}
                 None => changed[0] += 1,
-                // Counters change too, but are no personal data.
+                // Counters change too, but are not personal data.
                 Some(_) => changed[1] += u64::from(row.identifies(&SUBJECT)),
             }
         }

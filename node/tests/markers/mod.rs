@@ -18,11 +18,11 @@ mod search;
 mod snapshot;
 mod sql;
 
-/// Somebody whose data is planted. Each person has their own queues, agents and accounts.
+/// A person whose data is planted. Each has their own queues, agents and accounts.
 struct Person {
-    /// Starts their name, ID, address and every text of theirs.
+    /// The prefix of their name, ID, address and every text they write.
     marker: &'static str,
-    /// Starts the staff's texts that mention them. An erasure may leave these, without the name.
+    /// The prefix of staff texts that mention them. An erasure may keep these, without the name.
     mention: &'static str,
     number: &'static str,
     client: &'static str,
@@ -37,7 +37,7 @@ const NUMBER_TWIN: Person = Person { marker: "orrin", mention: "abouto", number:
 const PEOPLE: [Person; 3] = [SUBJECT, THIRD_PARTY, NUMBER_TWIN];
 
 impl Person {
-    /// The part of the number that every format has.
+    /// The digits common to every format of the number.
     fn subscriber_number(&self) -> &'static str {
         &self.number["+4930".len()..]
     }

@@ -1,4 +1,4 @@
-//! Every operation, aimed at the first client's rows under every role and scope.
+//! Runs every operation against the first client's rows, under every role and scope.
 
 use serde_json::{Value, json};
 use strowger_api::ops::{self, Access, Class};
@@ -79,7 +79,7 @@ async fn no_operation_gives_a_reused_agent_id_its_history() {
     let scopes = [json!({"role": "agent", "agent": agent}), json!({"role": "supervisor", "client": "acme"})];
     let mut principals =
         scopes.map(|access| Principal { agent: agent.clone(), ..Principal::outsider(&fixture, access) });
-    // One after the other, because the supervisor may remove the agent.
+    // Sequentially, because the supervisor may remove the agent.
     for principal in principals.chunks_mut(1) {
         assert_none(walk(&fixture, principal).await);
     }
@@ -110,7 +110,7 @@ async fn no_operation_reveals_what_is_masked() {
         token: String::new(),
         masked_responses: 0,
         agent: agent.clone(),
-        // The second form is that of the planted notes.
+        // The planted notes use the second format.
         hidden: PEOPLE
             .iter()
             .map(|person| person.subscriber_number())
@@ -158,7 +158,7 @@ impl Principal {
         self.token = fixture.bench.token(access).await;
     }
 
-    /// The first word of a text that has a hidden marker and is not excused, with what precedes it.
+    /// The first word in `text` that contains a hidden marker and is not allowed, with its preceding context.
     fn leak(&self, text: &str, is_excused: impl Fn(&str) -> bool) -> Option<String> {
         let is_word = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);
         occurrences(text, &self.hidden).into_iter().find_map(|(start, marker)| {
@@ -169,7 +169,7 @@ impl Principal {
         })
     }
 
-    /// What is wrong with the response to a request.
+    /// Sends a request and describes any leak or unexpected status in the response.
     async fn check(&mut self, fixture: &Fixture, template: &Template, request: &Request) -> Option<String> {
         let (mut status, mut response) = fixture.send(&self.token, request).await;
         if response.contains("exceeded the command rate limit") {
@@ -212,10 +212,10 @@ impl Principal {
         template.operation.permits(bearer.role, &bearer.scope) && (!needs_unmasked || bearer.mask.shows_numbers())
     }
 
-    /// A change outside its scope.
+    /// Describes a change outside this principal's scope, if any.
     fn trespass(&self, fixture: &Fixture, before: &Snapshot, after: &Snapshot) -> Option<String> {
         let mut idle = None;
-        // The first two record refusals too, and a job maintains the alarms. The site is compared by section.
+        // The first two also record rejected requests, and a job maintains the alarms. The site is compared by section.
         let mut ignored = vec![Table::Audit, Table::Reply, Table::Alarm, Table::Site];
         if before.site != after.site {
             // Any new version recomputes all business hours.
@@ -280,7 +280,8 @@ fn markers_are_found_anywhere_in_a_text() {
     assert_eq!(occurrences("ab é cab", &markers), [(0, "ab"), (7, "ab"), (6, "cab")]);
 }
 
-/// Every operation with a person's IDs: reads first, and last what removes the objects of others.
+/// Request templates for every operation, with a person's IDs. Reads come first, and operations that delete objects
+/// others need come last.
 pub(super) fn templates(fixture: &Fixture, person: usize) -> Vec<Template> {
     let values = Values::new(|name| fixture.variables[person].get(name));
     let operations = permissions::all().chain(ops::all().filter(|one| one.access == Access::Public));

@@ -1,4 +1,4 @@
-//! A portal user gets the extension's own calls and voicemail, and nothing of a predecessor.
+//! A portal user sees only their extension's calls and voicemail, and nothing from its previous owner.
 
 use serde_json::{Value, json};
 use strowger_kit::world::caller;
@@ -62,7 +62,7 @@ async fn a_portal_user_is_confined_to_the_own_tenure_of_one_extension() {
         let (code, body) = send(fixture, anna, "POST /v1/commands", hold).await;
         assert_eq!(code, status, "{body}");
     }
-    // An outside caller presents Anna's number.
+    // An external caller spoofs Anna's number.
     let spoofed = Caller { number: "1903".to_owned(), ..caller("+493055510000") };
     place(fixture, spoofed, "4012").await;
     fixture.end_live_calls().await;

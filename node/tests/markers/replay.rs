@@ -1,4 +1,4 @@
-//! A replay shows what the live floor showed, within the reader's scope.
+//! A replay matches the past live state of agents and queues, within the reader's scope.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -43,7 +43,7 @@ async fn replay(fixture: &Fixture, token: &str, query: &str) -> Replay {
     serde_json::from_str(&body).expect("a replay")
 }
 
-/// The query for this instant, and the floor as the live lists have it.
+/// The replay query for this instant, and the agents and waiting contacts according to the live lists.
 async fn live_floor(fixture: &Fixture) -> (String, BTreeSet<String>) {
     let (bench, context) = (&fixture.bench, &fixture.bench.context);
     loop {

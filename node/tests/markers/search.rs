@@ -1,4 +1,4 @@
-//! The search index finds what a scan finds, and the search matches only what a login may read.
+//! Indexed search matches a full scan, and returns only what a login may read.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;

@@ -1,4 +1,4 @@
-//! Saved reports on every reporting table show what the reader shows, and nothing else.
+//! Saved reports on every reporting table expose exactly the rows that the scoped reader does.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;

@@ -1,4 +1,4 @@
-//! Two customers who are the same person become one, over the real interface.
+//! Merging duplicate customers through the API.
 
 use serde_json::{Value, json};
 
@@ -6,7 +6,7 @@ use super::{Bench, SITE, bench, text_at, upload};
 
 const CLIENTS: &str = "[[client]]\nname = \"acme\"\n";
 
-/// An exchange that knows Ann under two ids, and a customer of another company.
+/// A bench with Ann under two ids, and a customer of another client.
 async fn exchange() -> Bench {
     let bench = bench().await;
     let applied = upload(&format!("{SITE}{CLIENTS}"), &[], false);
@@ -43,7 +43,7 @@ async fn merging_is_previewed_done_and_found_in_the_history() {
     let done = merge(&bench, "A", json!({"into": "B"})).await;
     assert_eq!(done.1["done"], json!(true), "{}", done.2);
     let numbers = json!(["+8613800138001", "+8613800138000"]);
-    // The former id leads to the customer who has everything now.
+    // The old id resolves to the surviving customer.
     let card = bench.get("/v1/customers/A").await;
     assert_eq!(text_at(&card, "/id"), "B", "{card}");
     assert_eq!(card["numbers"], numbers, "{card}");

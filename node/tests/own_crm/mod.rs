@@ -1,4 +1,4 @@
-//! Customers who stay in a company's own system: cards that are fetched there, and calls that are written.
+//! External CRM integration: screen pop lookups and call write-back.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -20,12 +20,12 @@ use super::{Bench, SITE, bench, free_port, text_at, upload};
 const TRUNK: &str = "[[trunk]]\nname = \"out\"\ndestinations = [\"sip:127.0.0.50:5070\"]\n\
                      sources = [\"127.0.0.50/32\"]\nauth = \"ip\"\n";
 
-/// A company's own system, which knows the callers of these tests.
+/// A mock external CRM that knows the callers in these tests.
 struct Crm {
     address: SocketAddr,
-    /// The answer to a call that is written.
+    /// The HTTP status returned to write-back requests.
     status: Mutex<u16>,
-    /// The calls that came, with the ids of the messages.
+    /// The calls received, each with its `webhook-id`.
     got: Mutex<Vec<(String, Value)>>,
 }
 
@@ -40,7 +40,7 @@ impl Crm {
         let own = Arc::clone(&crm);
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten() {
-                // The other side may have given up.
+                // The client may have disconnected.
                 let _ = own.serve(&stream);
             }
         });
@@ -79,14 +79,14 @@ impl Crm {
         write!(stream, "HTTP/1.1 {status} X\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{answer}")
     }
 
-    /// The calls that came, by their ids.
+    /// The ids of the calls received.
     fn calls(&self) -> Vec<String> {
         let got = self.got.lock().expect("nobody panicked");
         let calls = got.iter().map(|(_, call)| text_at(call, "/call"));
         calls.map(str::to_owned).collect()
     }
 
-    /// The site with this system.
+    /// The site sections that configure this CRM.
     fn site(&self) -> String {
         format!(
             "[[tier]]\nname = \"gold\"\nweight = 50\n\
@@ -101,7 +101,7 @@ impl Crm {
 }
 
 impl Bench {
-    /// An exchange with a trunk, and with more lines in its site.
+    /// A bench with a trunk, and `extra` appended to the site.
     async fn with_crm(more: &str) -> Self {
         let bench = bench().await;
         let secret = ("own.secret", b"geheim\n".as_slice());
@@ -116,7 +116,7 @@ impl Bench {
         loop_until(async || self.context.conditions.list().into_iter().find(|one| one.code == "SW0665")).await.what
     }
 
-    /// Waits until it is known which customer a call is with.
+    /// Waits until the call is linked to `customer`, and checks its tier priority.
     async fn until_known(&self, call: CallId, customer: &str) {
         let mut applied = self.context.cluster.applied();
         let knowing = async {
@@ -186,7 +186,7 @@ async fn a_card_is_fetched_and_calls_are_written_in_order() {
     bench.context.stop.cancel();
 }
 
-/// The calls in the database of a folder.
+/// The rows of the `calls` table in `crm.db` in `dir`.
 fn stored(folder: &Path) -> String {
     let script = "import sqlite3; print(*sqlite3.connect('crm.db').execute('SELECT * FROM calls'))";
     let mut python = Command::new("python3");

@@ -1,5 +1,5 @@
-//! The page for the owner of a company: its tables are imported and its lines are put into the site file one step after
-//! the other, as a reader does, and then customers are where the page says.
+//! Follows the CRM tutorial step by step, importing its tables and applying its site snippets, and checks the results
+//! that it promises.
 
 use serde_json::{Value, json};
 use strowger_api::Kind;
@@ -10,13 +10,13 @@ use super::{Bench, SITE, bench, text_at, upload};
 
 const PAGE: &str = include_str!("../../../docs/getting-started/crm.md");
 
-/// The lines for the site file, a text for each step.
+/// The TOML snippet of each step.
 fn steps() -> Vec<&'static str> {
     let blocks = PAGE.split("```toml\n").skip(1);
     blocks.filter_map(|block| block.split("```").next()).collect()
 }
 
-/// The rows of the table that begins like this, with its heading.
+/// The rows of the Markdown table that starts with `prefix`, including its header.
 fn table(beginning: &str) -> Vec<Vec<&'static str>> {
     let lines = PAGE.lines();
     let lines = lines.skip_while(|line| !line.starts_with(beginning));
@@ -52,7 +52,7 @@ async fn import(bench: &Bench, kind: &str, path: &str, table: &[Vec<&str>]) {
     assert_eq!((status, &taken["created"]), (200, &json!(count)), "{text}");
 }
 
-/// Puts the lines of the first so many steps into the site file, and sorts the customers.
+/// Applies the first `count` steps to the site, and re-segments the customers.
 async fn apply(bench: &Bench, count: usize) {
     let steps = steps()[..count].concat();
     let country = "digest = [\"MD5\"]\ncountry = \"49\"\ntimezone = \"Europe/Berlin\"";

@@ -1,5 +1,4 @@
-//! The pages of agents and of the wallboard over the real interface: their files, and the ways by which
-//! a browser reaches the data.
+//! The agent and wallboard web pages: static files, CORS and browser authentication.
 
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -9,7 +8,7 @@ use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use super::{Bench, Reader, SITE, bench, text_at, upload};
 
 impl Bench {
-    /// The answer to a request that a page from elsewhere makes in a browser.
+    /// Sends a cross-origin browser request and returns the lowercased response.
     async fn ask_from_page(&self, head: &str) -> String {
         let text = format!(
             "{head} HTTP/1.1\r\nHost: {}\r\nOrigin: https://crm.example\r\n\

@@ -1,4 +1,4 @@
-//! Phones that set themselves up: added over the interface, then fetching their files as phones do.
+//! Phone auto-provisioning: phones are added through the API, then fetch their configuration files.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -17,12 +17,12 @@ const PHONES: &str = "[provisioning]\nnetworks = [\"127.0.0.0/29\"]\nlamps = [\"
     phonebook = true\n[[contact]]\nname = \"Sales & Service\"\nnumber = \"4008\"\n\
     [[phone_model]]\nname = \"own\"\nlike = \"yealink-t4x\"\ntemplate = \"own.cfg\"\n";
 const TEMPLATE: &str = "user={{ login }}\n{% if password %}\nsecret={{ password }}\n{% endif %}\n";
-/// The phone, and another device of its network.
+/// The last address octets of the phone, another device on its network, and a host outside it.
 const PHONE: u8 = 5;
 const OTHER: u8 = 6;
 const OUTSIDE: u8 = 9;
 
-/// An exchange that serves phones at this port.
+/// A bench with the provisioning server running, and that server's port.
 async fn exchange() -> (Bench, u16) {
     let bench = bench().await;
     let site = upload(&format!("{SITE}{PHONES}"), &[("own.cfg", TEMPLATE.as_bytes())], false);
@@ -35,7 +35,7 @@ async fn exchange() -> (Bench, u16) {
     (bench, files)
 }
 
-/// Sends a request from 127.0.0.`from`. The status, and what follows the head.
+/// Sends a request from 127.0.0.`from`, and returns the status and body.
 async fn ask(port: u16, from: u8, method: &str, path: &str) -> (u16, String) {
     let until = Instant::now() + Duration::from_secs(5);
     let mut stream = loop {
@@ -57,7 +57,7 @@ async fn ask(port: u16, from: u8, method: &str, path: &str) -> (u16, String) {
     (status.expect("a status"), body.to_owned())
 }
 
-/// The password in a file.
+/// The SIP password in a configuration file.
 fn password(file: &str) -> Option<&str> {
     let mut lines = file.lines();
     lines.find_map(|line| line.strip_prefix("account.1.password = "))

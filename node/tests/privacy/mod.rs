@@ -1,4 +1,4 @@
-//! People outside, as tokens see them from which the site hides their numbers.
+//! Number masking: what tokens with a privacy restriction see of external parties.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use super::desk::ended;
 use super::{Bench, SITE, bench, text_at, upload};
 
 const NUMBER: &str = "+8613800138000";
-/// Parts of it that nobody may find, however it is written.
+/// Fragments of the number that must not appear in any format.
 const HIDDEN: [&str; 3] = ["3800138", "138 0013", "0013 8000"];
 
 const MORE: &str = r#"[[script]]
@@ -39,7 +39,7 @@ supervisor = "last 4"
 agent = "last 4"
 "#;
 
-/// An agent who is always at work, at a phone that does not register.
+/// An agent who is always signed in at an extension with a static contact.
 const AT_PHONE: &str = r#"[[extension]]
 range = "1050"
 contact = "sip:1050@127.0.0.60:6060"
@@ -81,12 +81,12 @@ pub(super) async fn arrives(bench: &Bench, from: Caller, to: &str) -> Reply {
     proposed(bench, arrived).await
 }
 
-/// A call from outside to the queue main.
+/// An inbound call to the queue main.
 async fn call(bench: &Bench) -> CallId {
     call_to(bench, "4008").await
 }
 
-/// A call from outside, over the trunk `out`.
+/// An inbound call over the trunk `out`.
 pub(super) async fn call_to(bench: &Bench, number: &str) -> CallId {
     let from = Caller {
         number: NUMBER.to_owned(),
@@ -102,14 +102,14 @@ pub(super) async fn call_to(bench: &Bench, number: &str) -> CallId {
     }
 }
 
-/// Extension 1060 may not call the customer.
+/// Extension 1060 is barred from calling the customer.
 async fn refuse(bench: &Bench) {
     let (from, to) = (Caller::from_extension("1060".into()), format!("9{NUMBER}"));
     let reply = arrives(bench, from, &to).await;
     assert!(matches!(reply, Reply::CallRefused(_)), "{reply:?}");
 }
 
-/// A customer who talks with an agent, and whose second call was given up. Somebody has noted the number.
+/// A customer with one connected call and one abandoned call. A note on the first contains their number.
 async fn exchange() -> (Bench, [CallId; 2]) {
     let bench = bench().await;
     let applied = upload(&format!("{SITE}{AT_WORK}{MORE}"), &[], false);
@@ -197,7 +197,7 @@ async fn searches_and_stories_tell_nothing_hidden() {
 async fn what_somebody_could_not_see_is_not_lost() {
     let (bench, [live, _]) = exchange().await;
     let leader = bench.token(json!({"role": "supervisor"})).await;
-    // An answer of a script is recognised by its words.
+    // A masked script answer still matches the original choice.
     let way = json!({"id": "x", "type": "script", "call": live.to_string(), "script": "moved",
         "answers": ["at ****9000"]});
     let told = bench.ask_as(Some(&leader), "POST", "/v1/commands", Some(&way));
@@ -206,7 +206,7 @@ async fn what_somebody_could_not_see_is_not_lost() {
     let (_, mut shown, text) = bench.ask_as(Some(&leader), "GET", path, None).await;
     assert_eq!(text_at(&shown, "/numbers/0"), "****8000", "{text}");
     shown["name"] = json!("Ann Lee");
-    // The same as a row of a file that was exported before.
+    // Likewise for a row of a previously exported file.
     let mut row = shown.clone();
     (row["line"], row["name"]) = (json!(2), json!("Ann Li"));
     let file = json!({"import": "x", "offset": 0, "last": true, "rows": [row]});

@@ -1,4 +1,4 @@
-//! Recordings over the real interface: their sound, links, and what the audit trail says of listeners.
+//! Recordings through the API: audio downloads, links, and the auditing of playback.
 
 use std::sync::Arc;
 
@@ -23,12 +23,12 @@ use super::access::{AT_WORK, answered};
 use super::{Bench, SITE, bench, text_at, upload};
 
 impl Bench {
-    /// A recorded call that is over, with half a second of sound on this node.
+    /// Creates a finished, recorded call with half a second of audio on this node.
     async fn recorded(&self) -> RecordingId {
         self.recorded_with(None).await
     }
 
-    /// The same with the customer who has this id. The card has only a name.
+    /// Like [`Self::record_call`], optionally linked to a new customer with this id and name.
     pub async fn recorded_with(&self, customer: Option<(&str, &str)>) -> RecordingId {
         let own = "name = \"main\"\n";
         let site = format!("{SITE}{AT_WORK}").replace(own, &format!("{own}record = \"always\"\n"));
@@ -78,7 +78,7 @@ impl Bench {
         context.cluster.set_handler(service);
     }
 
-    /// The whole answer to the request for a part of a file.
+    /// Sends a range request and returns the raw response.
     pub async fn answer(&self, token: Option<&str>, path: &str, range: &str) -> Vec<u8> {
         let bearer = token.map(|token| format!("Authorization: Bearer {token}\r\n"));
         let bearer = bearer.unwrap_or_default();
@@ -95,7 +95,7 @@ impl Bench {
         answer
     }
 
-    /// A whole file.
+    /// Downloads a whole file.
     async fn file(&self, path: &str) -> Vec<u8> {
         // With HTTP/1.0 the body ends with the connection.
         let request = format!("GET {path} HTTP/1.0\r\nAuthorization: Bearer {}\r\n\r\n", self.token);
@@ -107,7 +107,7 @@ impl Bench {
         answer.split_off(head.expect("a head") + 4)
     }
 
-    /// The status with which a part of a file is answered.
+    /// The HTTP status of a range request.
     async fn part(&self, token: Option<&str>, path: &str, range: &str) -> u16 {
         let answer = self.answer(token, path, range).await;
         let answer = String::from_utf8_lossy(&answer);
@@ -116,7 +116,7 @@ impl Bench {
         status.expect("a status")
     }
 
-    /// The deeds of a token in the audit trail, newest first.
+    /// A token's actions in the audit trail, newest first.
     async fn deeds(&self, name: &str) -> Vec<String> {
         let trail = self.get(&format!("/v1/audit?by={name}")).await;
         let trail = trail.as_array().into_iter().flatten();
@@ -129,7 +129,7 @@ impl Bench {
 async fn exported_files_play_as_long_as_they_say() {
     let bench = bench().await;
     let id = bench.recorded().await;
-    // Half a second follows after two and a half that are missing. In the files, two of these are silent.
+    // Add half a second after a gap of two and a half, which the exported files shorten to two seconds of silence.
     let catalog = Catalog::new(&bench.context.cluster, &bench.context.vault);
     let key = catalog.key(id).expect("it was committed");
     let later = chunk::seal(&key, id, 1, 24_000, &[chunk::SILENCE; 8_000]);
@@ -149,7 +149,7 @@ async fn exported_files_play_as_long_as_they_say() {
                 let bytes: [u8; 4] = file[at..at + 4].try_into().expect("four bytes");
                 usize::try_from(u32::from_le_bytes(bytes)).expect("a short file")
             };
-            // Two channels of 16 bits, and behind them the mark of the gap.
+            // Two 16-bit channels, followed by the gap marker.
             assert_eq!((number(4), number(40)), (file.len() - 8, 24_000 * 4));
         }
     }
@@ -163,11 +163,11 @@ async fn nobody_hears_a_recording_unnoticed() {
     let wish = json!({"role": "supervisor", "name": "sue"});
     let leader = bench.token(wish).await;
     let sound = format!("/v1/recordings/{id}/sound");
-    // All but the first byte is the whole recording, as far as a listener is concerned.
+    // A range that skips the first byte still yields the whole recording, so it must be audited too.
     for range in ["1-", "100-", "0-"] {
         assert_eq!(bench.part(Some(&leader), &sound, range).await, 206);
     }
-    // The small file is made while it is read, so it is always given as a whole.
+    // Opus is encoded on the fly, so the range is ignored and the whole file is returned.
     let small = format!("{sound}?format=opus");
     let answer = bench.answer(Some(&leader), &small, "9-").await;
     assert!(answer.starts_with(b"HTTP/1.1 200"));
@@ -179,7 +179,7 @@ async fn nobody_hears_a_recording_unnoticed() {
     let heard = format!("recording export {id}");
     assert_eq!(bench.deeds("sue").await, [heard.as_str()]);
 
-    // The call stands for its recording.
+    // The call id can be used in place of the recording id.
     let shown = bench.get(&format!("/v1/recordings/{id}")).await;
     let path = format!("/v1/recordings/{}/link", text_at(&shown, "/call"));
     let (status, link, text) = bench.ask_as(Some(&leader), "POST", &path, None).await;
@@ -204,7 +204,7 @@ async fn a_link_ends_with_its_recording() {
     assert_eq!(bench.part(None, link, "0-").await, 206, "{text}");
     let (status, _, text) = bench.ask("DELETE", &path, None).await;
     assert_eq!(status, 200, "{text}");
-    // The sound is still on the disk.
+    // The audio is still on disk.
     assert_eq!(bench.part(None, link, "0-").await, 404);
     bench.context.stop.cancel();
 }

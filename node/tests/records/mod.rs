@@ -1,4 +1,4 @@
-//! Records over the real interface: values as people write them, their history, and the people who see them.
+//! CRM records through the API: value normalisation, history, imports and visibility.
 
 use serde_json::{Value, json};
 
@@ -7,7 +7,7 @@ use super::{Bench, SITE, bench, text_at, upload};
 
 const NUMBER: &str = "+8613800138000";
 
-/// An exchange that knows one customer.
+/// A bench with one customer.
 async fn exchange() -> Bench {
     let bench = bench().await;
     let applied = upload(&format!("{SITE}{AT_WORK}"), &[], false);
@@ -77,7 +77,7 @@ async fn rows_without_their_customer_are_told_by_line() {
     assert_eq!(rejects[0]["line"], json!(3), "{rejects}");
     assert!(rejects.to_string().contains("C9"), "{rejects}");
 
-    // A file without names says more about those who are known, and makes nobody new.
+    // A file without names updates existing customers, but creates none.
     let row = |line: u64, id: &str| json!({"line": line, "id": id, "name": "", "fields": {"city": "Ulm"}});
     let cities = json!({"import": "i2", "offset": 0, "last": true, "columns": ["id", "city"],
         "rows": [row(2, "C1"), row(3, "C8")]});
@@ -89,7 +89,7 @@ async fn rows_without_their_customer_are_told_by_line() {
     let texts = ["/name", "/fields/city"].map(|place| text_at(&known, place));
     assert_eq!(texts, ["Ann", "Ulm"]);
 
-    // Of two rows with one id the last one counts, also if it says what is known.
+    // For duplicate ids the last row wins, even if it equals the stored value.
     let row = |line: u64, city: &str| json!({"line": line, "id": "C1", "name": "", "fields": {"city": city}});
     let twice = json!({"import": "i3", "offset": 0, "last": true, "columns": ["id", "city"],
         "rows": [row(2, "Bonn"), row(3, "Ulm")]});

@@ -1,4 +1,4 @@
-//! The SQLite copy equals a fresh backfill, whatever happens to the rows or to its file.
+//! The SQLite reporting database equals a fresh backfill, whatever happens to the rows or to its file.
 
 use std::collections::BTreeSet;
 use std::os::unix::fs::PermissionsExt;
@@ -15,7 +15,7 @@ use strowger_tests::poll::DEADLINE;
 
 use super::{Bench, SITE, bench, upload};
 
-/// Each row with its number among equal ones.
+/// Every row, with an occurrence index so that duplicates stay distinct.
 fn dump(db: &Connection) -> BTreeSet<(String, usize)> {
     let mut all = BTreeSet::new();
     for table in tables::ALL {

@@ -1,4 +1,4 @@
-//! A customer gets everything that the exchange knows, and is then forgotten.
+//! GDPR data subject rights: the access export and erasure.
 
 mod participants;
 
@@ -17,7 +17,7 @@ use zip::ZipArchive;
 use super::{Bench, SITE, bench, text_at, upload};
 
 impl Bench {
-    /// The file with all data of customer C1.
+    /// Downloads the data export of customer C1.
     async fn data(&self, token: &str) -> ZipArchive<Cursor<Vec<u8>>> {
         // With HTTP/1.0 the body ends with the connection.
         let request = format!("GET /v1/person/data?customer=C1 HTTP/1.0\r\nAuthorization: Bearer {token}\r\n\r\n");

@@ -5,7 +5,7 @@ use serde_json::json;
 use super::access::AT_WORK;
 use super::{Bench, SITE, bench, upload};
 
-/// Agents a1 and c1 share a queue, and are in these teams.
+/// Applies a site in which agents a1 and c1 share a queue and belong to the given teams.
 async fn apply_teams(bench: &Bench, a1: &str, c1: &str) {
     let mailbox = "[[mailbox]]\nextension = '1001'\npin = '739152'\n";
     let text = format!("{SITE}team = '{a1}'\n{AT_WORK}team = '{c1}'\n{mailbox}");

@@ -1,4 +1,4 @@
-//! Texts of a site are spoken when it is applied, and once only.
+//! TTS prompts are synthesised once, when a site is applied.
 
 use std::fs;
 
@@ -14,7 +14,7 @@ keys = {1 = "queue:main"}
 otherwise = "hang_up"
 "#;
 
-/// Writes the program that speaks here: it gives a tone, and notes each text.
+/// Installs a mock TTS command that logs each text and outputs a tone.
 pub(super) fn install(bench: &Bench) {
     let folder = bench._folder.path();
     let tone = (0..4_000).map(|place| if place % 20 < 10 { 9_000 } else { -9_000 });
@@ -25,7 +25,7 @@ pub(super) fn install(bench: &Bench) {
     fs::write(folder.join("speaks"), script).expect("written");
 }
 
-/// The voices and texts so far.
+/// The voices and texts synthesised so far.
 fn said(bench: &Bench) -> Vec<String> {
     let said = fs::read_to_string(bench._folder.path().join("said"));
     said.unwrap_or_default().lines().map(str::to_owned).collect()

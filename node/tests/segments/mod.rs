@@ -1,5 +1,4 @@
-//! Segments of customers over the real interface: sorted after a change of the site, counted, tried and shown to an
-//! agent.
+//! Customer segments through the API: re-segmentation after a site change, counts, dry runs and the agent desktop.
 
 use serde_json::{Value, json};
 use strowger_background::crm::segmentation;
@@ -35,14 +34,14 @@ impl Bench {
     }
 
     async fn sorted(&self) -> Value {
-        // One turn begins, and the next one goes through with it.
+        // The first run starts the re-segmentation, and the second completes it.
         segmentation::run_once(&self.context).await;
         segmentation::run_once(&self.context).await;
         self.get("/v1/segments").await
     }
 }
 
-/// Two customers, of whom one has bought something before there were segments.
+/// Two customers, one of whom made a purchase before the segments were defined.
 async fn shop() -> Bench {
     let bench = bench().await;
     bench.applies(&format!("{SITE}{AT_WORK}")).await;

@@ -1,4 +1,4 @@
-//! A crashing task, as monitoring sees it.
+//! How a crashing task appears in monitoring.
 
 use super::bench;
 

@@ -1,4 +1,4 @@
-//! Events that are sent to other programs.
+//! Webhook delivery.
 
 use std::sync::Arc;
 
@@ -20,14 +20,15 @@ use super::{Bench, text_at};
 
 const SECRET: &str = "geheim";
 
-/// A message as a receiver got it.
+/// A received webhook request.
 #[derive(Debug)]
 struct Got {
     id: String,
     event: Value,
 }
 
-/// A receiver that answers with these statuses first, and then accepts. Returns its port.
+/// Starts a webhook receiver that responds with the `first` statuses, and then 204. Returns its port and its
+/// deliveries.
 async fn receiver(first: &'static [&str]) -> (u16, mpsc::UnboundedReceiver<Got>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let port = listener.local_addr().expect("bound").port();
@@ -80,7 +81,7 @@ async fn next(got: &mut mpsc::UnboundedReceiver<Got>) -> Got {
     one.expect("in time").expect("the receiver lives")
 }
 
-/// Waits until all nodes know that this event needs no more sending.
+/// Waits until the replicated delivery cursor has reached this event.
 async fn until_noted(bench: &Bench, cursor: &str) {
     let (index, part) = cursor.split_once('.').expect("a cursor");
     let wanted: (u64, u32) = (index.parse().expect("a number"), part.parse().expect("a number"));
@@ -125,7 +126,7 @@ async fn events_reach_a_program_once_also_after_a_failure() {
     assert_eq!(text_at(&again.event, "/record/client"), "acme");
     assert_eq!(again.event["record"]["queue"], json!("main"));
 
-    // Another node goes on where the first one was.
+    // After failover, delivery resumes from the committed cursor.
     until_noted(&bench, text_at(&again.event, "/cursor")).await;
     sending.abort();
     let call = bench.call_to("4008").await;

@@ -1,8 +1,7 @@
-//! `strowgerd doctor --data DIR`: examines the data of a node that does not run.
+//! `strowgerd doctor --data DIR`: checks the data directory of a stopped node.
 //!
-//! Reads every value with its checksum, the log from end to end, and every sound file and attachment with
-//! its hash; loads the state from the rows and checks its invariants. Changes nothing.
-//! `strowger doctor` is its counterpart for a cluster that runs.
+//! Verifies the checksum of every value, the whole log, and the hash of every audio file and attachment, then loads the
+//! state and checks its invariants. Read-only. `strowger doctor` is the counterpart for a running cluster.
 
 use std::path::Path;
 
@@ -28,17 +27,16 @@ struct BlobsFound {
     bytes: u64,
 }
 
-/// Examines the data folder `data`, and prints its contents and its faults. `has_attachment` verifies a file.
+/// Checks the data directory `data`, and prints its contents and any problems. `has_attachment` verifies a file.
 ///
 /// # Errors
-/// [`code::DATA_UNWELL`] if anything is wrong; other codes if a daemon uses the folder, or
-/// there is nothing to examine.
+/// [`code::DATA_INTEGRITY`] if there are problems; other codes if a daemon is using the directory, or it has no data.
 pub fn run(data: &Path, output: Output, has_attachment: impl Fn(&AttachmentFile) -> bool) -> Result<(), OperatorError> {
     let (state, mut machine) = crate::offline_machine();
     let surveyed = offline::inspect_store(data, &mut machine, is_readable);
     let mut survey = surveyed
         .map_err(|error| OperatorError::from_error(code::DATA_FOLDER, &error, REJOIN).at(data.display().to_string()))?;
-    // A damaged store would only be reported twice.
+    // Skipped for a corrupt store, whose damage would only be reported twice.
     if survey.restored
         && survey.wrong == 0
         && let Err(why) = examine_attachments(&mut survey, machine, data, has_attachment)
@@ -50,7 +48,7 @@ pub fn run(data: &Path, output: Output, has_attachment: impl Fn(&AttachmentFile)
         Output::Table => table(&survey, &state, &blobs),
         Output::Json => as_json(&survey, &state, &blobs).to_string() + "\n",
     };
-    // If standard output is closed, the result is still the exit code.
+    // If standard output is closed, the exit code still gives the result.
     let _ = std::io::Write::write_all(&mut std::io::stdout(), text.as_bytes());
     match survey.wrong {
         0 => Ok(()),
@@ -61,7 +59,7 @@ pub fn run(data: &Path, output: Output, has_attachment: impl Fn(&AttachmentFile)
     }
 }
 
-/// Checks the invariants of the state, and the sound files that its sites name.
+/// Checks the state's invariants, and the audio files that its sites reference.
 fn examine_state(survey: &mut StoreInspection, state: &SharedState, data: &Path) -> BlobsFound {
     let state = state.read();
     if survey.restored {

@@ -1,13 +1,13 @@
-//! The operator's tools in `strowgerd`.
+//! The operator tools in `strowgerd`.
 //!
-//! | module | what it does |
+//! | Module | Purpose |
 //! |---|---|
-//! | [`setup`] | `init`, `join` and `move`: node file, checks of the machine |
+//! | [`setup`] | `init`, `join` and `move`: node file and host checks |
 //! | [`backup`] | snapshot and continuous backup, restore, migration and the recording archive |
-//! | [`doctor`] | examining the data of a stopped node |
-//! | [`recover`] | going on with one survivor |
+//! | [`doctor`] | checking the data of a stopped node |
+//! | [`recover`] | recovery from quorum loss with one surviving node |
 //! | [`repair`] | replacing a damaged store from the peers |
-//! | [`demo`] | a three-node cluster on one machine |
+//! | [`demo`] | a three-node cluster on one host |
 
 pub mod backup;
 pub mod demo;

@@ -1,4 +1,4 @@
-//! The limits of this crate, each with its reason, beside those that the daemon shares.
+//! This crate's limits and their rationale, plus those shared with the daemon.
 
 use std::time::Duration;
 
@@ -6,5 +6,5 @@ pub use strowger_platform::limits::*;
 
 pub const DEMO_START_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Longest wait for the demonstration's nodes to end before they are killed.
+/// How long the demo's nodes have to shut down before they are killed.
 pub const DEMO_STOP_TIMEOUT: Duration = Duration::from_secs(8);

@@ -1,9 +1,8 @@
-//! `strowgerd recover`: one surviving node goes on alone when a majority is lost for good.
+//! `strowgerd recover`: turns a surviving node into a single-node cluster after a permanent loss of quorum.
 //!
-//! Without `--force` it prints the consequences and changes nothing. The lost nodes are
-//! removed: if one of them comes back with its old data, it is told so (SW0404) and is
-//! fenced off. The survivor keeps all entries of its log, even those it did not know to be
-//! committed: any of them may have been acknowledged.
+//! Without `--force` it prints the consequences and changes nothing. The lost nodes are removed: one that returns with
+//! its old data is rejected (SW0404) and fenced. The survivor keeps its whole log, including entries not known to be
+//! committed, since any of them may have been acknowledged.
 
 use std::path::Path;
 
@@ -17,11 +16,11 @@ use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::ownership::Owner;
 use strowger_state::store::is_readable;
 
-/// Prints the consequences of a recovery of the node of `file`; with `force`, carries it out.
+/// Prints the consequences of recovering the node configured in `file`, and performs the recovery if `force` is set.
 ///
 /// # Errors
-/// [`code::RECOVER_UNFORCED`] without `force`; otherwise the reason why it is not possible.
-/// Nothing is changed then.
+/// [`code::RECOVER_NEEDS_FORCE`] without `force`; otherwise the reason why recovery is impossible. Nothing is changed
+/// on error.
 pub fn run(file: &Path, force: bool) -> Result<(), OperatorError> {
     let config = NodeConfig::load(file)?;
     bootstrap::load(&config)?;

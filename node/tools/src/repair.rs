@@ -1,4 +1,4 @@
-//! `strowgerd repair`: replaces this node's store with the leader's. Its identity, recordings and audio files stay.
+//! `strowgerd repair`: replaces this node's store with the leader's. Its identity, recordings and audio files are kept.
 
 use std::cell::Cell;
 use std::path::Path;
@@ -17,14 +17,14 @@ use strowger_platform::{bootstrap, runtime};
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Repairs the node of `file`, with progress on standard error.
+/// Repairs the node configured in `file`, with progress on standard error.
 ///
 /// # Errors
-/// A healthy daemon is running, no quorum has the data, or the transfer fails.
+/// Fails if a healthy daemon is running, no quorum has the data, or the transfer fails.
 pub fn run(file: &Path, settings: fn(&NodeConfig) -> ClusterConfig) -> Result<(), OperatorError> {
     let config = NodeConfig::load(file)?;
     bootstrap::load(&config)?;
-    // Root's files, even those of an interrupted run, would keep the daemon from starting.
+    // Root-owned files, even from an interrupted run, would prevent the daemon from starting.
     Owner::switch_to_owner(&config.data)?;
     let node = NodeId(config.id);
     let next_line = Cell::new(Instant::now());
@@ -51,7 +51,7 @@ pub fn run(file: &Path, settings: fn(&NodeConfig) -> ClusterConfig) -> Result<()
     })
 }
 
-/// Checks that the node can start on the copied rows, and that a majority vouches for them.
+/// Checks that the node can start from the copied rows, and that a majority agrees on their state hash.
 fn check(rows: &dyn RowsRead, node: NodeId) -> Result<(), String> {
     let (state, mut machine) = crate::offline_machine();
     machine.restore(rows);

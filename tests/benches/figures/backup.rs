@@ -49,7 +49,7 @@ pub fn measure(text: &mut String) {
     );
 }
 
-/// In ms, for each round. The backup key is saved beside the archive.
+/// CPU per call in each round, in ms. The backup key is saved beside the archive.
 fn cpu_per_call(calls: u32, archive: Option<&Path>) -> [f64; EFFECT_ROUNDS] {
     let setting = archive.map(|path| ("STROWGER__BACKUP__DIRECTORY".to_owned(), path.display().to_string()));
     let cluster = Cluster::start_in("queue_figures.toml", |_| Vec::from_iter(setting));

@@ -16,9 +16,9 @@ use crate::{extension, write_users};
 
 const CALLERS: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 82));
 const PTIME: Duration = Duration::from_millis(20);
-/// Frames of silence in which the node latches to the measuring socket.
+/// Frames of silence sent while the node latches onto the measuring socket.
 const WARM_UP: u16 = 100;
-/// In each turn of so many frames, the bot speaks for the first `REPLY`.
+/// Frames per turn. The bot speaks during the first `REPLY` of them.
 const TURN: usize = 125;
 const REPLY: usize = 100;
 const TURNS: usize = 12;
@@ -33,7 +33,7 @@ const METHOD: &str = "G.711 calls on one node, for 30 s over `ws`. Callers send 
 
 static EPOCH: LazyLock<Instant> = LazyLock::new(Instant::now);
 
-/// Measures and writes the section.
+/// Runs the benchmark and appends its section.
 pub fn measure(text: &mut String) {
     let count = (100.0 * scale_factor()).ceil() as usize;
     let cluster = Cluster::start_with("figures.toml", |directory| {
@@ -72,7 +72,7 @@ pub fn measure(text: &mut String) {
     let _ = writeln!(text, "\nThe nodes use {percent:.0} % of a core.\n");
 }
 
-/// A frame whose samples spell the time.
+/// A frame whose payload encodes the current time.
 fn stamped() -> Vec<u8> {
     format!("{:016}", EPOCH.elapsed().as_micros()).repeat(10).into_bytes()
 }
@@ -99,7 +99,7 @@ fn talk(sockets: &[UdpSocket]) {
     }
 }
 
-/// The delay of each frame.
+/// Returns the delay of each received frame, in ms.
 fn listen(socket: &UdpSocket) -> Vec<f64> {
     socket.set_read_timeout(Some(Duration::from_secs(3))).expect("a socket");
     let (mut packet, mut delays) = ([0; 1_500], Vec::new());

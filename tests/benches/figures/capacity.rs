@@ -24,7 +24,7 @@ const RAFT_THREADS: [&str; 3] = ["cluster", "cluster-log", "cluster-apply"];
 /// The store's column families that grow with the history.
 const HISTORY: [&str; 2] = ["crm", "crm_idx"];
 
-/// Measures and writes the section.
+/// Runs the benchmark and appends its section.
 pub fn measure(text: &mut String) {
     let calls = (10_000.0 * scale_factor()) as u32;
     let mut cluster = Cluster::start_with("large.toml", |directory| {
@@ -83,7 +83,7 @@ fn place_calls(cluster: &Cluster, calls: u32) {
     checked("queue calls", &callers.run(), calls);
 }
 
-/// A runtime's blocking pool shares the name of its worker, which is the busiest of them.
+/// A runtime's blocking threads share its worker's name, so this takes the busiest thread, which is the worker.
 fn thread_cpu_ms(cluster: &Cluster, node: u64, name: &str) -> f64 {
     let tasks = format!("{}/task", cluster.pid(node));
     let threads = fs::read_dir(format!("/proc/{tasks}")).expect("the node runs").flatten();

@@ -1,4 +1,4 @@
-//! A contact centre in steady state, beside Asterisk: queued, recorded SRTP calls to agents with desktops.
+//! A contact centre in steady state, compared with Asterisk: queued, recorded SRTP calls to agents with desktops.
 //!
 //! `AGENTS` sets the size, `SCALE` shortens the calls, and `SERVERS=strowger` omits the comparison.
 
@@ -19,9 +19,9 @@ use crate::workload::{check_target, includes, scaled_seconds};
 
 const AGENTS: u32 = 200;
 const TALK_S: u32 = 180;
-/// From a hangup to the call that replaces it. It covers the wrap-up.
+/// Delay between a hangup and the replacement call. Covers the wrap-up time.
 const PAUSE: Duration = Duration::from_secs(5);
-/// The step in which the comparison is scaled down, in agents.
+/// Step size, in agents, for scaling the comparison down.
 const STEP: usize = 10;
 /// How long each size is tried in the search for Asterisk's limit.
 const PROBE: Duration = Duration::from_secs(4);
@@ -32,7 +32,7 @@ struct Run {
     agents: u32,
     /// Mean concurrent calls.
     calls: f64,
-    /// Per second of a call.
+    /// Resource usage per call-second.
     used: Used,
     relayed_percent: f64,
     recorded_percent: f64,
@@ -62,7 +62,7 @@ impl Run {
     }
 }
 
-/// Measures and writes the section.
+/// Runs the benchmark and appends its section.
 pub fn measure(text: &mut String) {
     let package = includes("asterisk").then(|| Unpacked::new("asterisk")).flatten();
     let _ = writeln!(

@@ -28,9 +28,9 @@ const STORED: f64 = 100_000.0;
 /// Messages on screen before the first sample.
 const TRANSCRIPT: usize = 200;
 const SAMPLES: f64 = 1_000.0;
-/// Between two messages of one visitor.
+/// Interval between messages from one visitor.
 const INTERVAL: Duration = Duration::from_secs(20);
-/// Between two messages of the chat on screen.
+/// Interval between messages in the chat on screen.
 const PROBE_INTERVAL: Duration = Duration::from_millis(250);
 const TIMEOUT: Duration = Duration::from_secs(60);
 const LOAD_EARLIER: &str = "document.querySelector('#transcript .earlier')?.click();
@@ -42,7 +42,7 @@ const OBSERVE: &str = "window.latencies = [];
         if (sent) requestAnimationFrame(() => setTimeout(() => latencies.push(Date.now() - parseInt(sent[1], 16))));
     })).observe(document.querySelector('#transcript'), { childList: true, subtree: true })";
 
-/// Measures and writes the section.
+/// Runs the benchmark and appends its section.
 pub fn measure(text: &mut String) {
     let (chromium, scale) = (browser::install(), scale_factor());
     let [open, stored] = [OPEN as f64, STORED].map(|count| (count * scale.min(1.0)) as usize);
@@ -104,7 +104,7 @@ pub fn measure(text: &mut String) {
         writeln!(text, "\nRatio of the call setup p99: {ratio}. The largest node has {memory_mb:.0} MB resident.\n");
 }
 
-/// Ends the load threads if a measurement panics.
+/// Stops the load threads if a measurement panics.
 struct Stop<'a>(&'a AtomicBool);
 
 impl Drop for Stop<'_> {
@@ -131,7 +131,7 @@ fn write_site(directory: &Path) {
     std::fs::write(path, site).expect("a temporary directory");
 }
 
-/// The times from the authenticated INVITE to its 200, ms.
+/// Latencies from the authenticated INVITE to its 200, in ms.
 fn call_setup(server: &Server, calls: u32) -> Vec<f64> {
     let counts = callers(server, "0").calls(calls, CALL_RATE).response_times().run();
     checked("calls", &counts, calls);
@@ -157,7 +157,7 @@ fn now_ms() -> u128 {
     UNIX_EPOCH.elapsed().expect("after 1970").as_millis()
 }
 
-/// Sends on a fixed schedule without waiting for acknowledgements, so that a stall cannot hide itself.
+/// Sends on a fixed schedule without waiting for acknowledgements, to avoid coordinated omission.
 fn send(visitors: &mut [Visitor], interval: Duration, continues: impl Fn(u32) -> bool) {
     let (began, count) = (Instant::now(), visitors.len());
     for n in (0..u32::MAX).take_while(|n| continues(*n)) {

@@ -1,4 +1,4 @@
-//! A noisy neighbour: of twelve clients, one gets ten times its usual traffic.
+//! Noisy neighbour: one of twelve clients gets ten times its normal traffic.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -12,7 +12,7 @@ use strowger_tests::poll::eventually;
 use strowger_tests::sipp::{Running, Sipp};
 
 const CLIENTS: u16 = 12;
-/// Calls per second and client.
+/// Calls per second per client.
 const RATE: u32 = 4;
 /// Agents per client, and its inbound channel quota.
 const AGENTS: u32 = 10;
@@ -23,14 +23,14 @@ fn phase_s() -> u32 {
 
 #[derive(Default)]
 struct Samples {
-    /// By phase.
+    /// Grouped by phase.
     setup_ms: Vec<Vec<f64>>,
     failed: u64,
     noisy_answered: u64,
     noisy_offered: u64,
 }
 
-/// Measures and writes the section.
+/// Runs the benchmark and appends its section.
 pub fn measure(text: &mut String) {
     let seconds = phase_s();
     let cluster = Cluster::start_with("clients.toml", write_site);
@@ -42,7 +42,7 @@ pub fn measure(text: &mut String) {
     // Warm-up.
     phase(&cluster, 1, &mut Samples::default());
     let (mut usual, mut noisy) = (Samples::default(), Samples::default());
-    // Phases alternate, so that drift of the machine affects both loads alike.
+    // Phases alternate, so that drift in machine speed affects both loads equally.
     for _ in 0..EFFECT_ROUNDS {
         phase(&cluster, 1, &mut usual);
         phase(&cluster, 10, &mut noisy);

@@ -1,7 +1,7 @@
-//! The same registrations and calls against this build, the baseline build, Asterisk, and Kamailio with rtpengine.
+//! Runs the same registrations and calls against this build, the baseline build, Asterisk, and Kamailio with rtpengine.
 //!
-//! The speed of a machine drifts, so the servers take turns at each workload, `PAIRS` times. `WORK` selects among
-//! [`WORKLOADS`], `SERVERS` among the servers, and `SCALE` sets the duration.
+//! Machine speed drifts, so the servers are interleaved on each workload, `PAIRS` times. `WORK` selects from
+//! [`WORKLOADS`], `SERVERS` selects the servers, and `SCALE` sets the duration.
 
 pub mod server;
 mod table;
@@ -25,7 +25,7 @@ use crate::{REGISTRATIONS, checked, digest, extension};
 const ROUNDS: usize = 3;
 /// Registrations or calls in flight at saturation.
 const TOGETHER: u32 = 50;
-/// SIPp's rate at saturation, above that of any server.
+/// SIPp's offered rate at saturation, higher than any server can sustain.
 const RATE_MAX: u32 = 20_000;
 const REGISTERS: u32 = 16_000;
 const CALLS: u32 = 4_000;
@@ -34,9 +34,9 @@ const STEADY_S: u32 = 20;
 const STEADY_TALK: Duration = Duration::from_millis(500);
 const RELAYED_CALLS: u32 = 200;
 const RELAY_S: u32 = 10;
-/// Extensions of which the first half calls the second. The others are those of the relayed calls.
+/// Extensions for the signalling workloads, where the first half calls the second. The rest are used for relayed calls.
 pub const EXTENSIONS: u32 = REGISTRATIONS - 2 * RELAYED_CALLS;
-/// A server finishes its work within this time, and SIPp opens its port.
+/// Time for the server to go idle and for SIPp to open its port.
 const SETTLES: Duration = Duration::from_millis(300);
 
 #[derive(Clone, Copy, PartialEq)]
@@ -62,13 +62,14 @@ struct Cost {
     each: Used,
     /// NaN unless the server is saturated.
     per_second: f64,
-    /// From each authenticated request to its 200.
+    /// Latency from each authenticated request to its 200.
     setup_ms: Vec<f64>,
     /// Registrations or calls that failed, or packets that were lost.
     failed: u64,
 }
 
-/// Measures and writes the table. To fetch the peers, this thread must still have the network of the machine.
+/// Runs the benchmark and appends its table. This thread must still be in the host's network namespace, to download the
+/// peers.
 pub fn measure(text: &mut String) {
     let (workloads, rounds) = (selected("WORK", &WORKLOADS), size("PAIRS", ROUNDS));
     let own = ("Strowger".to_owned(), programs::folder());
@@ -95,7 +96,7 @@ pub fn measure(text: &mut String) {
     table::write(text, &columns, &workloads, rounds);
 }
 
-/// The server has one core, and SIPp the other.
+/// Pins the server to one core and SIPp to the other.
 fn saturated(subject: &Subject, workload: Workload, label: &str) -> Cost {
     let cores = Cores::of_this_thread();
     assert!(cores.keep_to(0), "the machine has a core");
@@ -156,26 +157,26 @@ fn relayed(server: &Server, label: &str) -> Cost {
     }
 }
 
-/// `count` extensions from `first` on call the next `count`.
+/// Pairs `count` callers, starting at extension `first`, with the next `count` extensions.
 fn pairs(server: &Server, first: u32, count: u32) -> Vec<Pair> {
     let pair = |n| Pair { server: server.address(), caller: login(n), called: login(n + count) };
     (first..first + count).map(pair).collect()
 }
 
-/// Phones at a port of the address that the demonstration trusts.
+/// A SIPp instance on the address that the demo site trusts.
 fn sipp(scenario: &str, port: u16) -> Sipp {
     let sipp = Sipp::new(scenario, SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
     sipp.timeout(Duration::from_secs(600))
 }
 
-/// The extensions from `first` on register, again and again.
+/// Repeatedly registers the extensions starting at `first`.
 pub fn registering(server: &Server, first: u32) -> Sipp {
     let rows = (first..EXTENSIONS).map(extension);
     let rows = rows.map(|own| format!("{own};{}", digest(&own)));
     sipp("register", 6_090).to(server.address(), "0").rows(rows)
 }
 
-/// The called phones.
+/// Starts the callees.
 pub fn answering() -> Running {
     sipp("stay", 6_090).calls(1_000_000, 10).start()
 }

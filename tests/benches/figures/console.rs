@@ -18,7 +18,7 @@ pub const AGENTS_PER_QUEUE: u32 = 10;
 const TALK: Duration = Duration::from_secs(10);
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A key, and a text that it brings onto the screen.
+/// A key, and the text that appears on screen when it is pressed.
 type Step = (&'static str, &'static str);
 
 const OVERVIEW: Step = ("1", "worst first");
@@ -28,7 +28,7 @@ const CALLS: Step = ("4", "POS");
 const VIEWS: [Step; 10] = [OVERVIEW, OVERVIEW, OVERVIEW, OVERVIEW, QUEUES, AGENTS, AGENTS, AGENTS, CALLS, CALLS];
 const KEYS: [Step; 6] = [AGENTS, ("G", "zz-last"), ("g", "a001x01"), QUEUES, CALLS, OVERVIEW];
 
-/// Measures and writes the table. `SCALE` shrinks the site, the call rate and the duration.
+/// Runs the benchmark and appends its table. `SCALE` shrinks the site, the call rate and the duration.
 pub fn measure(text: &mut String) {
     let scaled = |full: u32| (f64::from(full) * scale_factor()).ceil() as u32;
     let (queues, rate, rounds) = (scaled(30) * 10, scaled(CALL_RATE), size("ROUNDS", EFFECT_ROUNDS));
@@ -104,7 +104,7 @@ pub fn site(queues: u32) -> String {
             auth = 'ip'\nchannels = 2000\nqualify_s = 0\n"
 }
 
-/// The console commands of ten supervisors with `own` queues each, or with all for 0.
+/// Console commands for ten supervisors, each scoped to `queues_each` queues, or unscoped if that is 0.
 fn supervisors(cluster: &Cluster, own: u32) -> Vec<Command> {
     let supervisor = |index: u32| {
         let queues: Vec<String> = (1..=own).map(|n| format!("--queue=q{:03}", index * own + n)).collect();
@@ -164,7 +164,7 @@ fn key_latencies(command: &Command, count: u32) -> Vec<f64> {
     let mut console = open(command, OVERVIEW);
     let mut latencies = Vec::new();
     for (key, text) in KEYS.into_iter().cycle().take(KEYS.len() + count as usize) {
-        // Out of step with the console's timers.
+        // Chosen not to align with the console's timers.
         sleep(Duration::from_millis(73));
         assert!(console.wait(TIMEOUT, |screen| !screen.contains(text)).is_some(), "{text} precedes its key");
         let pressed = Instant::now();

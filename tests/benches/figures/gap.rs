@@ -1,7 +1,7 @@
-//! The audio gap when the node that carries the calls fails, from a packet capture at the phones.
+//! The audio gap when the node that owns the calls fails, measured from a packet capture at the phones.
 //!
-//! `ROUNDS="recorded address killed,plain power"` selects the rows whose names contain all words of an entry. `PAIRS`
-//! sets the repetitions, and `TALKS` the calls.
+//! `ROUNDS="recorded address killed,plain power"` selects the rows whose names contain every word of an entry. `PAIRS`
+//! sets the number of repetitions, and `TALKS` the number of calls.
 
 use std::fmt::Write as _;
 use std::net::SocketAddr;
@@ -22,21 +22,21 @@ use strowger_tests::usage;
 
 use crate::workload::{SRTP, check_target};
 
-/// Calls between phones of our own, two ends each.
+/// Calls between the test kit's phones, with two legs each.
 const CALLS: usize = 200;
 /// Rounds pooled for recorded calls: a p99 needs 1,000 streams.
 const REPETITIONS: usize = 3;
-/// Pairs of baresip. They show that calls of real phones last, and send no sound here.
+/// Calls between baresip instances, which show that a real softphone's calls survive. They send no audio here.
 const BARESIP_CALLS: u8 = 5;
-/// The port of the device that is called.
+/// The called device's SIP port.
 const DEVICE_PORT: u16 = 6_060;
-/// How long the audio is watched before the node dies, and after.
+/// How long audio is captured before and after the node fails.
 const BEFORE: Duration = Duration::from_secs(1);
 const AFTER: Duration = Duration::from_secs(6);
 /// A shorter gap may be jitter, unrelated to the fault.
 const INTERRUPTED_MS: f64 = 60.0;
 
-/// The rounds of each mode.
+/// The rounds run for each mode.
 const ROUNDS: [(&str, Victim, Fault); 5] = [
     ("follower killed", Victim::Follower, Fault::Killed),
     ("leader killed", Victim::Leader, Fault::Killed),
@@ -78,7 +78,7 @@ impl Fault {
         }
     }
 
-    /// Brings the node back, and waits for the failback.
+    /// Restores the node and waits for failback.
     pub fn repair(self, cluster: &mut Apart, node: u8) {
         match self {
             Self::Killed => cluster.run(node),
@@ -89,7 +89,7 @@ impl Fault {
     }
 }
 
-/// The node to which it happens.
+/// The node that fails.
 #[derive(Clone, Copy)]
 enum Victim {
     Follower,
@@ -112,7 +112,7 @@ fn is_selected(row: &str) -> bool {
     setting("ROUNDS").is_none_or(|entries| entries.split(',').any(fits))
 }
 
-/// Measures and writes the table.
+/// Runs the benchmark and appends its table.
 pub fn measure(text: &mut String) {
     let _ = write!(
         text,
@@ -279,7 +279,7 @@ fn assert_recording(cluster: &Apart, node: u8, calls: usize) {
     });
 }
 
-/// Two baresip phones that talk through `server`.
+/// Establishes a call between two baresip phones through `server`.
 fn talk(server: std::net::SocketAddr, pair: u8) -> (Baresip, Baresip) {
     let users = [0, 1].map(|end| (1_011 + 2 * u32::from(pair) + end).to_string());
     let account = |end: u8| Account {
@@ -317,7 +317,7 @@ fn holder(cluster: &Apart, address: &str) -> Option<u8> {
     u8::try_from(node_number(&holds?["id"])?).ok()
 }
 
-/// Waits, and returns how much of the time of all processors was used meanwhile, in percent.
+/// Sleeps for `time`, and returns the CPU utilisation of all cores during it, in percent.
 fn busy_during(time: Duration) -> f64 {
     let (began, before) = (Instant::now(), usage::machine_cpu_ms());
     std::thread::sleep(time);
@@ -326,12 +326,12 @@ fn busy_during(time: Duration) -> f64 {
     100.0 * (usage::machine_cpu_ms() - before) / all_ms
 }
 
-/// When the other nodes noticed the death, proposed it, applied it, and had connected the talks, in ms
-/// after `killed`, from their logs.
+/// When the surviving nodes detected the failure, proposed `NodeDown`, applied it, and finished bridging the calls. In
+/// ms after `fault_time`, taken from their logs.
 fn moments(cluster: &Apart, victim: u8, killed: f64) -> [Option<f64>; 4] {
     let others = cluster.numbers().filter(|number| *number != victim);
     let events: Vec<Value> = others.flat_map(|number| cluster.log(number)).collect();
-    // Each with the time at which it was logged, and at which its work began.
+    // Yields each matching event's log time and the start time of its work.
     let said = |message: &'static str| {
         let said = events.iter();
         let said = said.filter(move |event| event["fields"]["message"] == message);
@@ -351,7 +351,7 @@ fn moments(cluster: &Apart, victim: u8, killed: f64) -> [Option<f64>; 4] {
     ]
 }
 
-/// Seconds since 1970 of an RFC 3339 time.
+/// Converts an RFC 3339 timestamp to Unix seconds.
 fn after_1970(text: &Value) -> Option<f64> {
     let time: jiff::Timestamp = text.as_str()?.parse().ok()?;
     Some(time.as_duration().as_secs_f64())

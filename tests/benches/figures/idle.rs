@@ -1,4 +1,4 @@
-//! The CPU of an idle cluster with 500 agents, and the failure detection that it pays for, beside the baseline build.
+//! CPU usage and failure detection times of an idle cluster with 500 agents, compared with the baseline build.
 //!
 //! `WORK` selects `cpu` or `detection`, `PAIRS` sets the repetitions of each fault, and `SCALE` the duration.
 
@@ -21,7 +21,7 @@ use crate::gap::Fault;
 use crate::workload::{check_target, includes, scaled_seconds, selected};
 
 const AGENTS: usize = 500;
-/// Covers the work after a start, and the first round of probes.
+/// Covers start-up work and the first round of probes.
 const WARM_UP_S: u32 = 35;
 const MEASURED_S: u32 = 60;
 const ROUNDS: usize = 3;
@@ -29,10 +29,10 @@ const ROUNDS: usize = 3;
 const QUIET: Duration = Duration::from_secs(5);
 const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// A figure's name and value.
+/// A metric's name and value.
 type Row = (&'static str, f64);
 
-/// Measures and writes the section.
+/// Runs the benchmark and appends its section.
 pub fn measure(text: &mut String) {
     let work = selected("WORK", &["cpu", "detection"].map(|name| (name, name)));
     let mut builds = vec![("Strowger".to_owned(), programs::folder())];

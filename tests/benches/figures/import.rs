@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use strowger_tests::cluster::Cluster;
 
-/// Measures and writes the section.
+/// Runs the benchmark and appends its section.
 pub fn measure(text: &mut String) {
     text.push_str(
         "## Customer import\n\nA CSV file with five columns, in no particular order, is imported once into an empty cluster.\n\n\

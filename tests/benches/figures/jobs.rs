@@ -22,12 +22,12 @@ const SITE: &str = "queue_figures.toml";
 const CALL_RATE: u32 = 10;
 const RESPONSE_TIME: Duration = Duration::from_millis(300);
 const CONCURRENCY: [u16; 2] = [1, 64];
-/// After the load, for the last deliveries and for the allocator to return freed pages.
+/// Wait after the load, for the last deliveries and for the allocator to return freed pages.
 const TAIL: Duration = Duration::from_secs(15);
 const ENDPOINT: &str = "url = 'http://127.0.0.87:8000/'\ninside = true\nsecret_file = 'secret'\n";
 const WRITERS: u32 = 16;
 
-/// Measures and writes the section.
+/// Runs the benchmark and appends its section.
 pub fn measure(text: &mut String) {
     text.push_str("## Background jobs\n\n");
     delay(text);
@@ -48,7 +48,7 @@ fn delay(text: &mut String) {
         .calls(2 * calls, 10)
         .timeout(timeout + TAIL)
         .start();
-    // The events of the cluster's start found no receiver.
+    // The cluster's start-up events were emitted before the receivers were listening.
     sleep(TAIL);
     let began = Timestamp::now();
     let callers = Sipp::new("call", SocketAddr::from(([127, 0, 0, 1], 6092)))
@@ -131,7 +131,7 @@ fn backlog(text: &mut String) {
     text.push('\n');
 }
 
-/// The requests are idempotent, so one that is throttled or times out is repeated.
+/// The requests are idempotent, so throttled or timed-out ones are retried.
 fn post_all(cluster: &Cluster, requests: u32, request: fn(u32) -> (&'static str, Value)) {
     std::thread::scope(|scope| {
         for writer in 0..WRITERS {

@@ -15,7 +15,7 @@ const IDLE_WINDOW: Duration = Duration::from_secs(5);
 const IDLE_CPU_MS: f64 = 400.0;
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(1_800);
 
-/// Measures and writes the section.
+/// Runs the benchmark and appends its section.
 pub fn measure(text: &mut String) {
     let dials = size("DIALS", 2_000_u32);
     let sizes = [size("LEADS_SMALL", 1e4), size("LEADS_LARGE", 1e6)].map(|leads| leads as u32);
@@ -90,7 +90,7 @@ fn wait_until_idle(cluster: &Cluster) {
     }
 }
 
-/// Returns the completed leads, and the peak memory meanwhile in MB.
+/// Returns the number of completed leads, and the peak memory in MB.
 fn dial_until(cluster: &Cluster, target: u32, deadline: Instant) -> (u32, f64) {
     let mut peak_mb = 0_f64;
     loop {

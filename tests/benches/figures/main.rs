@@ -1,6 +1,6 @@
 //! Runs the benchmarks behind `docs/reference/benchmarks.md`; see `docs/internals/benchmarking.md`.
 //!
-//! Servers are measured from outside, by the kernel's accounting of their processes.
+//! Servers are measured externally, through the kernel's process accounting.
 
 mod ami;
 mod backup;
@@ -77,7 +77,7 @@ fn main() -> ExitCode {
             arguments.retain(|name| !name.starts_with('-'));
             runner::run(&arguments)
         }
-        // `cargo test --benches` only tests whether this program starts.
+        // `cargo test --benches` only checks that this binary starts.
         _ => Ok(()),
     };
     if let Err(error) = outcome {
@@ -107,7 +107,7 @@ fn audio(text: &mut String) {
     let _ = writeln!(text, "## Audio quality\n\n{}\n", out.trim());
 }
 
-/// Extension `n` of the file written for the site.
+/// The `n`th generated extension.
 fn extension(n: u32) -> String {
     format!("{}", 20_000 + n)
 }
@@ -121,7 +121,7 @@ fn checked(what: &str, counts: &Counts, wanted: u32) {
     assert_eq!(counts.successful, u64::from(wanted), "{what}: {errors}");
 }
 
-/// Writes the extensions of the site into its folder.
+/// Writes the generated extensions to `users.csv` in `dir`.
 fn write_users(folder: &Path) {
     let rows: String = (0..REGISTRATIONS).map(|n| format!("{0},p{0}\n", extension(n))).collect();
     let text = format!("extension,password\n{rows}");

@@ -1,5 +1,4 @@
-//! A queue with fifty agents and callers always waiting, the same load that other exchanges
-//! were measured with.
+//! A queue with fifty agents and a constant backlog of callers, the same load that other PBXs were measured with.
 
 use std::fmt::Write as _;
 use std::net::SocketAddr;
@@ -12,10 +11,10 @@ use strowger_tests::poll::eventually;
 use strowger_tests::sipp::Sipp;
 
 const AGENTS: u32 = 50;
-/// Callers at a time, talk in ms, calls measured.
+/// Concurrent callers, talk time in ms, and calls measured.
 const RUNS: [(u32, u32, u32); 3] = [(60, 2_000, 1_100), (100, 500, 1_500), (100, 100, 3_000)];
 
-/// Measures and writes the table.
+/// Runs the benchmark and appends its table.
 pub fn measure(text: &mut String) {
     text.push_str(
         "## Queue throughput\n\nFifty agents without wrap-up time, with callers always waiting; SIPp plays both. \
@@ -46,7 +45,7 @@ fn run(text: &mut String, callers: u32, talk_ms: u32, calls: u32) {
         .start();
     let before = cluster.cpu_ms();
     let began = Instant::now();
-    // The demo trusts this address: one source may send more than a phone would.
+    // The demo site trusts this address, so it may exceed a single phone's rate limit.
     let counts = Sipp::new("call", address("127.0.0.1:6092"))
         .to(cluster.service(0), "4008")
         .rows((1..=calls).map(|n| format!("c{n:05};0")))

@@ -10,11 +10,11 @@ use strowger_tests::rehearsal::{Rehearsal, estimate};
 /// Calls per hour from 08:00: 8,600 in all.
 const DAY: [u32; 8] = [800, 1_200, 1_300, 1_200, 1_000, 1_150, 1_100, 850];
 
-/// Erlang A for 50 agents, 48 erlangs, 60 s of talk and 120 s of patience, as pyworkforce 0.5.4 computes it.
+/// Erlang A for 50 agents, 48 erlangs, 60 s of talk time and 120 s of patience, computed with pyworkforce 0.5.4.
 const ERLANG_A: [(&str, f64); 3] =
     [("wait_probability", 0.467_774), ("abandon_rate", 0.030_912), ("mean_wait_s", 3.709)];
 
-/// Measures and writes the section.
+/// Runs the benchmark and appends its section.
 pub fn measure(text: &mut String) {
     let scale = scale_factor();
     text.push_str(

@@ -19,7 +19,8 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
 /// Added to three times a section's expected duration, for downloads and compilation.
 const TIMEOUT_MARGIN_MINUTES: u64 = 20;
 
-/// Measures the sections in `only`, or all that are missing. Only the former also run if they cannot be published.
+/// Measures the sections in `only`, or all missing ones if it is empty. Explicitly selected sections run even if the
+/// results cannot be published.
 pub fn run(only: &[&str]) -> Result<(), String> {
     let names: Vec<&str> = PARTS.iter().map(|part| part.0).collect();
     let (build, is_full) = (Build::inspect(repository()), only.is_empty());

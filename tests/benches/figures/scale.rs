@@ -1,6 +1,7 @@
-//! The same queued calls on a large site and on a tenth of it, and the delay that `site set` causes them.
+//! Runs the same queued calls on a large site and on one a tenth of its size, and measures the delay that `site set`
+//! adds.
 //!
-//! `WORK` selects among [`SITES`], `PAIRS` sets the rounds, and `SCALE` the duration and the number of edits.
+//! `WORK` selects from [`SITES`], `PAIRS` sets the rounds, and `SCALE` the duration and the number of edits.
 
 use std::fmt::Write as _;
 use std::ops::Range;
@@ -23,7 +24,7 @@ const ROUNDS: usize = 3;
 const WARM_UP_S: u32 = 5;
 const MEASURED_S: u32 = 20;
 const TALK: Duration = Duration::from_secs(1);
-/// Of a queue, per round. One edit of an agent follows.
+/// Queue edits per round. One agent edit follows them.
 const EDITS: u32 = 3;
 const EDIT_INTERVAL_S: u32 = 6;
 /// Followers and actors still react to an edit after its command has returned.
@@ -53,11 +54,11 @@ struct Samples {
     edit_ms: Vec<f64>,
     setup_during_queue_edit_ms: Vec<f64>,
     setup_during_agent_edit_ms: Vec<f64>,
-    /// Of as many calls without an edit as during the queue edits.
+    /// Control group: as many calls as during the queue edits, but without an edit.
     control_setup_ms: Vec<f64>,
 }
 
-/// Measures and writes the section.
+/// Runs the benchmark and appends its section.
 pub fn measure(text: &mut String) {
     let rounds = size("PAIRS", ROUNDS);
     let sites = selected("WORK", &SITES).into_iter();

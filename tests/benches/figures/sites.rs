@@ -1,4 +1,4 @@
-//! The audio gap when one of two buildings fails, and when it returns.
+//! The audio gap when one of two buildings fails, and at failback.
 
 use std::fmt::Write as _;
 

@@ -1,4 +1,4 @@
-//! How soon a control write is committed again after the death of a node.
+//! Time until API writes commit again after the leader crashes.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -9,10 +9,10 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::process::is_gone;
 
-/// Kills of a leader that are measured.
+/// Number of leader kills measured.
 const KILLS: usize = 40;
 
-/// Measures and writes the figures.
+/// Runs the benchmark and appends its section.
 pub fn measure(text: &mut String) {
     let mut cluster = Cluster::start("basic.toml");
     let mut resumed = Vec::new();
@@ -27,13 +27,13 @@ pub fn measure(text: &mut String) {
             let answer = survivor.post("/v1/commands", &body).ok();
             answer.is_some_and(|answer| answer.status == 200)
         };
-        // Warm up first, and do not measure right after a start.
+        // Warm up, to avoid measuring right after start-up.
         for _ in 0..20 {
             assert!(write(), "a whole cluster takes a command");
         }
         let pid = cluster.pid(leader);
         let killed = cluster.kill_process(leader);
-        // Wait until the process is gone, so that nothing it sent last is counted.
+        // Wait for the process to exit, so that its last messages are not counted.
         while !is_gone(pid) {
             std::thread::sleep(Duration::from_micros(200));
         }

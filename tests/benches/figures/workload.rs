@@ -1,4 +1,4 @@
-//! What the call workloads share: overrides for profiling, SRTP, and the check against their targets.
+//! Helpers shared by the call workloads: profiling overrides, SRTP, and target checks.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::extension;
 
 pub const SRTP: Srtp = Srtp { key: "a2V5a2V5a2V5a2V5a2V5a2V5a2V5a2V5a2V5a2V5", sender, receiver };
 
-/// The choices that a comma-separated variable names, or all of them without it.
+/// The choices listed in a comma-separated environment variable, or all of them if it is unset.
 pub fn selected<T: Copy>(variable: &str, choices: &[(&str, T)]) -> Vec<T> {
     let names: Vec<&str> = choices.iter().map(|(name, _)| *name).collect();
     let list = setting(variable).unwrap_or_else(|| names.join(","));

@@ -1,4 +1,4 @@
-//! Live queue calls from SIPp, and their setup time beside other work.
+//! Live queue calls from SIPp, and their setup time under concurrent load.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,14 +15,14 @@ use crate::{people, setting};
 const ROUNDS: u32 = 4;
 const AGENT_PORT: u16 = 6060;
 
-/// A failed call fails the run only at its end, so that the other figures are not lost.
+/// Failed calls fail the run only at the end, so that the other results are not lost.
 static FAILED: AtomicU64 = AtomicU64::new(0);
 
 pub fn failed() -> u64 {
     FAILED.load(Ordering::Relaxed)
 }
 
-/// The calls of one measurement.
+/// Calls per measurement.
 pub fn count() -> u32 {
     rate() * setting("DURATION", 20)
 }
@@ -31,12 +31,12 @@ fn rate() -> u32 {
     setting("RATE", 50)
 }
 
-/// Places calls, and returns the ms from each INVITE to its 200.
+/// Places calls, and returns the latency from each INVITE to its 200, in ms.
 pub fn place(calls: u32) -> Vec<f64> {
     let timeout = Duration::from_secs(u64::from(60 + calls / rate()));
     let agents = Sipp::new("answer", ([127, 0, 0, 60], AGENT_PORT).into());
     let _agents = agents.pause(Duration::from_millis(200)).calls(2 * calls, 10).timeout(timeout).start();
-    // An INVITE that arrives before SIPp listens would be retransmitted, and decide the p99.
+    // An INVITE that arrives before SIPp listens would be retransmitted and dominate the p99.
     eventually(timeout, "the agents listen", || {
         let sockets = std::fs::read_to_string("/proc/thread-self/net/udp").ok()?;
         sockets.contains(&format!(":{AGENT_PORT:04X} ")).then_some(())
@@ -58,7 +58,7 @@ pub fn place(calls: u32) -> Vec<f64> {
     times
 }
 
-/// The setup p99 in ms with `work`, started at most once per `interval`, and without.
+/// The setup p99 in ms with and without `work`, which runs at most once per `interval`.
 pub fn p99_beside(interval: Duration, mut work: impl FnMut() + Send) -> [f64; 2] {
     let (mut loaded, mut idle, calls) = (Vec::new(), Vec::new(), count().div_ceil(ROUNDS));
     for _ in 0..ROUNDS {

@@ -38,14 +38,14 @@ struct Run {
 
 struct Store {
     cdrs: u64,
-    /// The data directory for the baseline.
+    /// The baseline's data directory.
     plain: PathBuf,
-    /// The one for this build.
+    /// This build's data directory.
     backfilled: PathBuf,
 }
 
 fn main() -> ExitCode {
-    // `cargo test --benches` only tests whether this program starts.
+    // `cargo test --benches` only checks that this binary starts.
     if !std::env::args().any(|argument| argument == "--bench") {
         return ExitCode::SUCCESS;
     }
@@ -106,7 +106,7 @@ impl Run {
             }
         }
         if self.has("report") {
-            // It would include the saved report, so it runs first.
+            // The HTML report would include the saved report, so it runs first.
             let times =
                 [requests::html_report, requests::html_aggregates_in_sqlite3].map(|run| median_ms(|_| run(&node)));
             self.ratio("HTML report / `sqlite3`, ms", times, ..=2.0);
@@ -142,7 +142,8 @@ impl Run {
         self.setup_ratio("erasure", calls::p99_beside(ERASURE_INTERVAL, erase));
     }
 
-    /// The ms of each of [`READS`], and then of an erasure. No two reads are for the same person, whose rows would be cached.
+    /// Latency in ms of each of [`READS`], then of an erasure. Each read uses a different subject, to avoid cached
+    /// rows.
     fn lookups(&mut self, node: &Node, size: &str, old_ms: Option<f64>) -> Vec<f64> {
         let mut times: Vec<f64> = (0..)
             .zip(READS)

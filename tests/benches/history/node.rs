@@ -17,7 +17,7 @@ use tempfile::TempDir;
 use crate::calls;
 use crate::store::backfilled;
 
-/// The longest backfill or request.
+/// Timeout for a backfill or a request.
 pub const TIMEOUT: Duration = Duration::from_secs(2 * 3_600);
 const FEED_THREAD: &str = "reporting-feed";
 /// Lets the feed finish the last calls.
@@ -31,11 +31,11 @@ pub struct Node {
     _network: Network,
 }
 
-/// What live calls cost.
+/// Resource usage of live calls.
 pub struct Usage {
     /// CPU per call, ms.
     pub cpu_ms: f64,
-    /// The feed thread's part of it.
+    /// The feed thread's share of `cpu_ms`.
     pub feed_ms: f64,
     pub resident_mb: f64,
 }
@@ -55,7 +55,8 @@ impl Node {
         node
     }
 
-    /// The cached copy of a store with this build's reporting database. The daemon decides whether to rebuild that.
+    /// Returns the cached copy of a store with this build's reporting database. The daemon decides whether to rebuild
+    /// the database.
     pub fn backfill(store: &Path) -> PathBuf {
         let home = backfilled(store);
         if !home.exists() {
@@ -127,7 +128,7 @@ impl Node {
         Usage { cpu_ms, feed_ms, resident_mb: usage::resident_kib(pid) * 1_024.0 / 1e6 }
     }
 
-    /// By thread, because an idle one may exit with the backfill's time.
+    /// CPU time per thread, because an idle thread may exit and take its backfill time with it.
     fn feed_cpu_ms(&self) -> BTreeMap<String, f64> {
         let pid = self.daemon.pid();
         let threads = fs::read_dir(format!("/proc/{pid}/task")).expect("it runs").flatten();
@@ -141,7 +142,7 @@ impl Node {
     }
 }
 
-/// SST files never change, so they are linked.
+/// SST files are immutable, so they are hard-linked.
 fn copy_store(from: &Path, to: &Path) {
     fs::create_dir(to).expect("writable");
     for entry in fs::read_dir(from).expect("a store").flatten() {

@@ -1,17 +1,17 @@
-//! Who is in the synthetic history, and what they say: a pure function of a contact's position.
+//! Callers and message text of the synthetic history, each a pure function of a contact's index.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// Calls of each subject, spread over the latest period.
+/// Calls per subject, spread over the latest period.
 pub const CALLS_PER_SUBJECT: u64 = 3;
-/// The first subjects abandon their calls in the billing queue, and nobody else does.
+/// Only this many subjects, the first ones, abandon their calls in the billing queue.
 pub const BILLING_ABANDONERS: u64 = 5;
 
 const WORDS: &str = "the my order please delivery invoice refund when will arrive washing machine broken warranty \
     technician appointment tomorrow address changed payment failed cancel contract thanks replacement part model \
     我的订单 什么时候发货 洗衣机坏了 申请退款 保修期 上门维修";
 
-/// A person whom the benchmark looks for. Each has three calls and one chat.
+/// A data subject that the benchmark searches for. Each has three calls and one chat.
 #[derive(Clone, Copy)]
 pub struct Subject(pub u64);
 
@@ -20,7 +20,7 @@ impl Subject {
         (cdrs / 30).min(500)
     }
 
-    /// The subject of contact `n` out of `total`, if each has `each` of them.
+    /// The subject, if any, of contact `n` out of `total`, given `per_subject` contacts for each.
     pub fn at(n: u64, total: u64, each: u64, cdrs: u64) -> Option<Self> {
         let count = Self::count(cdrs);
         let stride = total / (count * each);
@@ -31,12 +31,12 @@ impl Subject {
         format!("+49160{}", self.digits())
     }
 
-    /// A part of no other number, since those of other callers never have a 9 after the country code.
+    /// Digits that occur in no other number, since other callers never have a 9 after the country code.
     pub fn digits(self) -> String {
         format!("5{:03}958", self.0)
     }
 
-    /// It occurs only in their chat.
+    /// A word that occurs only in this subject's chat.
     pub fn rare_word(self) -> String {
         let letters = [1, 26, 676].map(|unit| char::from(b'a' + (self.0 / unit % 26) as u8));
         format!("zyx{}q", String::from_iter(letters))

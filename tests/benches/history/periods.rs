@@ -1,16 +1,17 @@
-//! Extends the history into the past. Only its latest period is applied, which takes a millisecond per call; each earlier
-//! period is a copy of those rows with other ids, dates, numbers and customers.
+//! Extends the history into the past. Applying costs a millisecond per call, so only the latest period is applied; each
+//! earlier period is a copy of its rows with different ids, dates, numbers and customers.
 
 use strowger_model::ports::Table;
 
 use crate::traffic::span_ms;
 
-/// CDRs per period, whose log entries number fewer than 2^16.
+/// CDRs per period. A period needs fewer than 2^16 log entries.
 pub const CDRS: u64 = 300_000;
-/// The period that is applied. A period's number is the fourth byte of its ids, and in octal part of its phone numbers.
+/// The period that is applied. A period's number is the fourth byte of its ids, and appears in octal in its phone
+/// numbers.
 pub const LATEST: u8 = 0o76;
 const QUARTER_MS: u64 = 900_000;
-/// The MessagePack marker of the 64-bit integers, which all ids and times are.
+/// The MessagePack marker for 64-bit integers, which covers all ids and timestamps.
 const UINT64: u8 = 0xcf;
 
 /// The earlier periods of a store.
@@ -23,7 +24,7 @@ pub fn earlier(cdrs: u64) -> std::ops::Range<u8> {
     LATEST + 1 - count as u8..LATEST
 }
 
-/// A history row as it is in an earlier period; `None` for other tables.
+/// Copies a history row into an earlier period. Returns `None` for other tables.
 pub fn copy_row(period: u8, table: Table, key: &[u8], value: &[u8]) -> Option<(Vec<u8>, Vec<u8>)> {
     let (mut key, end) = (key.to_vec(), key.len());
     match table {
@@ -37,7 +38,7 @@ pub fn copy_row(period: u8, table: Table, key: &[u8], value: &[u8]) -> Option<(V
             shift(&mut key[end - 16..], age_ms(period));
             key[end - 5] = !period;
         }
-        // An alias, which ends in a hash; the same by conversation; the expiry index.
+        // `a`: an alias, ending in a hash; `b`: aliases by conversation; `r`: the expiry index.
         Table::ConversationIndex => match key[0] {
             b'a' => key[end - 1] ^= period,
             b'b' => (key[4], key[end - 1]) = (period, key[end - 1] ^ period),
@@ -61,7 +62,7 @@ pub fn copy_row(period: u8, table: Table, key: &[u8], value: &[u8]) -> Option<(V
     Some((key, value))
 }
 
-/// Rewrites ids, times and people in place. True if a subject became an ordinary caller.
+/// Rewrites ids, timestamps and identities in place. Returns true if a subject became an ordinary caller.
 fn rewrite(period: u8, bytes: &mut [u8]) -> bool {
     let octal = [b'0' + period / 8, b'0' + period % 8];
     let (mut at, mut had_subject) = (0, false);
@@ -91,7 +92,7 @@ fn rewrite(period: u8, bytes: &mut [u8]) -> bool {
     had_subject
 }
 
-/// In whole intervals, none of which two periods share.
+/// A period's age, in whole statistics intervals so that no two periods share one.
 fn age_ms(period: u8) -> i64 {
     i64::from(LATEST - period) * (span_ms(CDRS).next_multiple_of(QUARTER_MS) + QUARTER_MS) as i64
 }

@@ -1,4 +1,4 @@
-//! The measured requests. Each checks its result, so that a fast wrong answer fails.
+//! The measured requests. Each checks its result, so that a fast but wrong response fails.
 
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -12,7 +12,7 @@ use crate::people::{BILLING_ABANDONERS, CALLS_PER_SUBJECT, Subject};
 
 type Request = fn(&Node, Subject);
 
-/// The requests that change nothing.
+/// The read-only requests.
 pub const READS: [(&str, Request); 6] = [
     ("calls of a number", calls_of_number),
     ("calls by part of a number", |node, subject| {
@@ -34,7 +34,7 @@ pub fn calls_of_number(node: &Node, subject: Subject) {
     assert_eq!(count_calls(node, &number_query(subject)), CALLS_PER_SUBJECT);
 }
 
-/// Returns when the person's rows are gone.
+/// Returns once the subject's rows are deleted.
 pub fn erase(node: &Node, subject: Subject) {
     let response = node.api.post("/v1/erasures", &json!({"number": subject.number(), "sure": true}));
     let (mut erasure, began) = (response.expect("a response").json, Instant::now());
@@ -46,7 +46,7 @@ pub fn erase(node: &Node, subject: Subject) {
     assert_eq!(erasure["calls"], CALLS_PER_SUBJECT, "{erasure}");
 }
 
-/// Aggregates by day and queue over 30 days. The `+` keeps SQLite from scanning the whole index of dates.
+/// Aggregates by day and queue over 30 days. The `+` stops SQLite from scanning the whole date index.
 pub struct MonthReport(String);
 
 impl MonthReport {
@@ -86,7 +86,7 @@ pub fn html_report(node: &Node) {
     }
 }
 
-/// Its call totals, without staffing, segments or peak channels.
+/// The HTML report's call totals, without staffing, segments or peak channels.
 pub fn html_aggregates_in_sqlite3(node: &Node) {
     let statements = ["local_date", "queue", "agent", "outcome", "inbound_trunk"].map(|group| {
         format!(
@@ -115,7 +115,7 @@ fn number_query(subject: Subject) -> String {
     format!("number={}", subject.number().replace('+', "%2B"))
 }
 
-/// Follows the pages to the end, like `strowger cdr list`.
+/// Pages through all results, like `strowger cdr list`.
 fn count_calls(node: &Node, filter: &str) -> u64 {
     let (mut count, mut cursor) = (0, String::new());
     loop {

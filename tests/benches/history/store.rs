@@ -18,7 +18,7 @@ use strowger_tests::cluster::Cluster;
 
 use crate::{SITE, periods, traffic};
 
-/// Older history would no longer end at the present.
+/// Cache lifetime. The history in an older store would no longer end at the present.
 const CACHED_FOR: Duration = Duration::from_secs(24 * 3_600);
 /// Older events are never written, since retention would have deleted them by the end of the run.
 const EVENTS_MS: u64 = 20 * 3_600_000;
@@ -47,7 +47,7 @@ pub fn backfilled(store: &Path) -> PathBuf {
     store.with_extension("backfilled")
 }
 
-/// Lets a daemon read the site file, which spares this program most of the daemon's crates.
+/// Has a daemon compile the site file, so that this binary need not link most of the daemon's crates.
 fn compile_site() -> SiteApply {
     let mut cluster = Cluster::single(SITE);
     cluster.stop();
@@ -104,7 +104,7 @@ impl Log {
     pub fn commit(&mut self, commands: impl IntoIterator<Item = Command>) {
         let propose = |command: Command| {
             self.sequence += 1;
-            // Not the daemon's node number, whose requests would count as repeats.
+            // A node ID other than the daemon's, or the daemon's requests would be treated as duplicates.
             let request = RequestId { node: 2, incarnation: 1, sequence: self.sequence };
             Proposal { request, command: encode_command(&command) }
         };

@@ -1,4 +1,4 @@
-//! The commands of the synthetic history. Contacts come in waves that share their log entries, which is much faster.
+//! Generates the commands of the synthetic history. Contacts are batched into shared log entries, which is much faster.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::ops::Range;
@@ -18,18 +18,18 @@ use crate::people::{self, BILLING_ABANDONERS, CALLS_PER_SUBJECT, Subject, draw, 
 use crate::periods::{self, LATEST};
 use crate::store::Log;
 
-/// The level of the last release, so that its daemon opens the store.
+/// The feature level of the last release, so that its daemon can open the store.
 const LEVEL: u32 = 2;
 const TENANT: &str = "history";
 const ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
-/// Together 8,640 calls a day.
+/// With `BATCH_MS`, 8,640 calls a day.
 const WAVE_CALLS: u64 = 40;
 const WAVE_MS: u64 = 400_000;
 const BILLING: &str = "4003";
 const NUMBERS: [&str; 4] = ["4001", "4001", "4002", BILLING];
 const OUTCOMES: [&str; 3] = ["order", "complaint", "question"];
 
-/// The time that this many calls take.
+/// The time span covered by `cdrs` calls.
 pub fn span_ms(cdrs: u64) -> u64 {
     cdrs.div_ceil(WAVE_CALLS) * WAVE_MS
 }

@@ -1,4 +1,4 @@
-//! CSTA: frames encode to the bytes they came from, and no text can inject an element.
+//! CSTA: frames round-trip byte for byte, and no text can inject an element.
 
 #[path = "../../../node/interfaces/cti/src/csta/frame.rs"]
 #[allow(dead_code, reason = "the server uses the rest")]

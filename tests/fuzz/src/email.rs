@@ -15,7 +15,7 @@ use self::mime::Body;
 use crate::attachment::File;
 use crate::limits;
 
-/// Elements that neither run nor load anything. Separate from the sanitiser's list, which it checks.
+/// Elements that neither run nor load anything. Independent of the sanitiser's allow-list, which is under test.
 const INERT: &str = "a b blockquote caption code dd del div dl dt em h1 h2 h3 h4 h5 h6 i li ol p pre s strike \
     strong sub sup table td th tr u ul";
 /// Output bytes per input byte. The worst case is `"`, which becomes `&quot;`.
@@ -35,7 +35,7 @@ pub fn message(input: &[u8]) {
     if let Ok((body, files)) = decode(input) {
         check_body(&body, input.len());
         assert!(files.len() <= limits::MIME_PARTS);
-        // A forwarded message and a damaged `winmail.dat` in it are kept beside their content.
+        // A forwarded message, and a corrupt `winmail.dat` inside it, are kept in addition to their contents.
         assert!(files.iter().map(|file| file.bytes.len()).sum::<usize>() <= 3 * input.len());
         for label in files.iter().flat_map(|file| [&file.name, &file.media_type]) {
             assert!((1..=limits::LABEL_BYTES).contains(&label.len()), "{label:?}");
@@ -54,7 +54,7 @@ fn decode(raw: &[u8]) -> Result<(Body, Vec<File>), String> {
     Ok((content.body, content.files))
 }
 
-/// Attaches the input in the transfer encoding that its length selects.
+/// Round-trips the input as an attachment, in a transfer encoding selected by its length.
 fn round_trip(input: &[u8]) {
     let lines =
         |encode: fn(&[u8]) -> String, end: &str| Vec::from_iter(input.chunks(24).map(encode)).join(end).into_bytes();

@@ -6,7 +6,7 @@ use std::hint::black_box;
 use strowger_model::crm::formula::{Date, Formula, FormulaSchema, FormulaSource, Number, Type, Value, ZonedClock};
 use strowger_model::time::TimeMs;
 
-/// A customer, and also each of its two purchases.
+/// Serves as the customer and as each of its two purchases.
 struct Sample;
 
 pub fn evaluation(input: &[u8]) {

@@ -1,5 +1,5 @@
-//! Fuzz targets for the parsers that we wrote; `make test-long PART=fuzz` runs them. `corpus/TARGET` holds the
-//! seeds and every input that once failed, and `make test` replays it.
+//! Fuzz targets for our own parsers; `make test-long PART=fuzz` runs them. `corpus/TARGET` holds the seeds and every
+//! input that ever failed, and `make test` replays it.
 //!
 //! Most parsers are included by path: their crates would pull RocksDB and the whole node into the instrumented build.
 
@@ -16,7 +16,7 @@ mod sip;
 mod smpp;
 mod t38;
 
-// What the included files import from their crate roots.
+// Modules that the included files import from their crate roots.
 #[path = "../../../node/background/src/channels/attachment.rs"]
 mod attachment;
 #[path = "../../../node/background/src/channels/limits.rs"]

@@ -1,4 +1,4 @@
-//! Media Streams: a bot's marks come back unchanged, and its data stays bounded text.
+//! Media Streams: a bot's marks are echoed unchanged, and its data is limited to bounded text.
 
 #[path = "../../../node/voice/telephony/src/streams/protocol.rs"]
 #[allow(dead_code, reason = "the server uses the rest")]

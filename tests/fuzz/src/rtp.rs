@@ -1,7 +1,7 @@
-//! RTP and RTCP, sent over loopback into a bridged or mixed call of the real engine.
+//! RTP and RTCP, sent over loopback into a bridged or mixed call in the real engine.
 //!
-//! The first byte selects codecs and mode. Each packet follows as a control byte (bit 0: to the
-//! RTCP port; the rest: milliseconds that pass), a length byte and its content.
+//! The first byte selects codecs and mode. Each packet follows as a control byte (bit 0: send to the RTCP port; the
+//! rest: elapsed milliseconds), a length byte and its content.
 
 use std::cell::RefCell;
 use std::error::Error;

@@ -1,4 +1,4 @@
-//! SMPP: PDUs encode to the bytes they came from, deliveries stay bounded, and any text survives segmentation.
+//! SMPP: PDUs round-trip byte for byte, deliveries stay bounded, and any text survives segmentation.
 
 #[path = "../../../node/background/src/channels/sms/alphabet.rs"]
 mod alphabet;

@@ -1,7 +1,7 @@
 //! A predictive campaign on virtual time, with the real pacing and `apply`, and simulated phones.
 //!
-//! It counts what callees experience, independently of the dialer, and panics if an abandoned callee hears no message
-//! or is redialled without an agent.
+//! It counts what callees experience, independently of the dialer, and panics if an abandoned call plays no message or
+//! is redialled without an agent.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,7 +33,7 @@ const PERIOD_END: u64 = (BEGIN / DAY_MS + 30) * DAY_MS;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Event {
     Answer,
-    /// Two seconds after a callee's answer.
+    /// Checks for abandonment two seconds after the callee answers.
     Judge,
     End(u16),
     /// The far end confirms a CANCEL or BYE.
@@ -56,9 +56,9 @@ pub struct Simulation {
     answer_rate: f64,
     /// How long agents take to answer, ms.
     pickup_ms: u64,
-    /// The pacer is replaced by one that asks for far too many calls.
+    /// Replaces the pacer with one that requests far too many calls.
     is_greedy: bool,
-    /// Answered and abandoned calls of the two periods, by the time of the answer.
+    /// Answered and abandoned calls in the two compliance periods, by answer time.
     periods: [(u32, u32); 2],
     peak_percent: f64,
 }
@@ -138,7 +138,7 @@ impl Simulation {
         }
     }
 
-    /// Dials for so many minutes.
+    /// Dials for `minutes`.
     pub fn run(&mut self, minutes: u64) {
         for minute in 1..=minutes {
             for _ in 0..MINUTE / TICK_MS {
@@ -173,7 +173,7 @@ impl Simulation {
         }
     }
 
-    /// Talk and wrap-up time as a share of the agents' time.
+    /// Talk and wrap-up time as a proportion of the agents' time.
     pub fn occupancy_percent(&self) -> f64 {
         let now = self.world.now;
         let busy: u64 = self.work.iter().map(|(from, to)| now.min(*to) - from).sum();

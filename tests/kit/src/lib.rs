@@ -1,15 +1,15 @@
-//! The test kit: what tests of several crates start from. It is a dependency of tests alone.
+//! Test fixtures shared by several crates. A dev-dependency only.
 //!
-//! | module | what it does |
+//! | module | purpose |
 //! |---|---|
 //! | [`dialer`] | a predictive campaign on virtual time |
-//! | [`frozen`] | listings of stored encodings, and their comparison with the sealed ones |
+//! | [`frozen`] | listings of stored encodings, checked against the sealed ones |
 //! | [`log_text`] | log entries as lines of a golden log |
-//! | [`rows`] | one node's copy of the state machine, over rows in memory |
+//! | [`rows`] | one replica of the state machine, over in-memory rows |
 //! | [`site`] | a small site |
-//! | [`world`] | the state machine with phones and a clock that a test moves; it checks every entry |
-//! | `cluster` | Raft nodes in one process or in several, with a counter as their state (feature `cluster`) |
-//! | `sound` | voices and the codecs of phones (feature `sound`) |
+//! | [`world`] | the state machine with simulated phones and a manual clock; it checks every entry |
+//! | `cluster` | Raft nodes in one process or several, with a counter as their state (feature `cluster`) |
+//! | `audio` | test voices and phone codecs (feature `sound`) |
 
 #[cfg(feature = "cluster")]
 pub mod cluster;

@@ -7,7 +7,7 @@ use strowger_model::ports::{EntryMeta, Proposal, RequestId};
 
 /// Names a directory in which each test process saves its log, as a candidate for a golden log.
 pub const CAPTURE: &str = "STROWGER_CAPTURE_LOGS";
-/// Longer logs repeat themselves, and are cut here.
+/// Longer logs are repetitive, so they are truncated at this size.
 const CAPTURE_BYTES_MAX: u64 = 400_000;
 
 pub(crate) fn capture(meta: EntryMeta, batch: &[Proposal]) {

@@ -1,5 +1,4 @@
-//! Rows in a map, written through an overlay as an entry's batch is, and one node's
-//! copy of the machine over them.
+//! An in-memory row store with a per-entry write overlay, and a state machine replica on top of it.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -15,17 +14,17 @@ use strowger_state::{SharedState, Wake, WakeSink};
 pub struct MemRows(BTreeMap<(Table, Vec<u8>), Vec<u8>>);
 
 impl MemRows {
-    /// Sets a row without the machine knowing.
+    /// Overwrites a row, bypassing the state machine.
     pub fn replace(&mut self, table: Table, key: &[u8], value: Vec<u8>) {
         self.0.insert((table, key.to_vec()), value);
     }
 
-    /// Empties tables without the machine knowing.
+    /// Empties tables, bypassing the state machine.
     pub fn truncate(&mut self, tables: &[Table]) {
         self.0.retain(|(table, _), _| !tables.contains(table));
     }
 
-    /// Takes a row away without the machine knowing.
+    /// Deletes a row, bypassing the state machine.
     pub fn lose(&mut self, table: Table, key: &[u8]) {
         self.0.remove(&(table, key.to_vec()));
     }
@@ -48,7 +47,7 @@ impl RowsRead for MemRows {
     }
 }
 
-/// Writes of one entry over committed rows.
+/// One entry's uncommitted writes, layered over the committed rows.
 struct Overlay<'a> {
     base: &'a MemRows,
     writes: BTreeMap<(Table, Vec<u8>), Option<Vec<u8>>>,
@@ -65,7 +64,7 @@ impl RowsRead for Overlay<'_> {
     }
 
     fn scan(&self, table: Table, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<Row> {
-        // As many rows again as this entry may have deleted.
+        // Over-fetch, since each pending write may delete one of these rows.
         let base = self.base.scan(table, prefix, after, limit.saturating_add(self.writes.len()));
         let mut merged: BTreeMap<Vec<u8>, Vec<u8>> = base.into_iter().collect();
         let from = (table, after.unwrap_or(prefix).to_vec());
@@ -101,12 +100,12 @@ impl Rows for Overlay<'_> {
     }
 }
 
-/// Keeps wake-ups until somebody looks.
+/// Buffers wake-ups until they are taken.
 #[derive(Clone, Default)]
 pub struct Recorder(Arc<Mutex<Vec<Wake>>>);
 
 impl Recorder {
-    /// The wake-ups since the last look.
+    /// Drains the buffered wake-ups.
     pub fn take(&self) -> Vec<Wake> {
         std::mem::take(&mut *self.0.lock().expect("no test panics while it holds this"))
     }
@@ -119,7 +118,7 @@ impl WakeSink for Recorder {
     }
 }
 
-/// One node's copy: machine and rows.
+/// One node's state machine and its rows.
 pub struct Copy {
     pub machine: ExchangeMachine,
     pub state: SharedState,
@@ -141,7 +140,7 @@ impl Copy {
         Self { machine, state, rows, wakes }
     }
 
-    /// A copy that starts from these rows, as after a restart or a snapshot.
+    /// A replica restored from `rows`, as after a restart or a snapshot install.
     pub fn restored(rows: &MemRows) -> Self {
         let mut copy = Self::new();
         copy.machine.restore(rows);
@@ -149,7 +148,7 @@ impl Copy {
         copy
     }
 
-    /// Applies one entry, commits its rows and tells the machine that they can be read.
+    /// Applies one entry, commits its rows and publishes them.
     pub fn apply(&mut self, meta: EntryMeta, batch: &[Proposal]) -> Vec<Vec<u8>> {
         let replies = self.apply_unpublished(meta, batch);
         self.machine.on_published(meta.index);
@@ -170,7 +169,7 @@ impl Copy {
         replies
     }
 
-    /// Everything the state knows, in words that can be compared.
+    /// A debug dump of the whole state, for comparing replicas.
     pub fn words(&self) -> String {
         format!("{:?}", *self.state.read())
     }

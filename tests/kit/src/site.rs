@@ -79,8 +79,8 @@ fn number(target: Target, public: bool, greeting: Option<u8>) -> NumberSpec {
     }
 }
 
-/// Eight extensions and a fixed device, two queues, five agents of whom `amy`, `bob`,
-/// `cat` and `dan` work at 1001 to 1004 and `eve` at a fixed device; a trunk.
+/// Eight extensions, a static device, two queues, a trunk and five agents: `amy`, `bob`, `cat` and `dan` at 1001 to
+/// 1004, and `eve` at a static contact.
 pub fn site() -> Site {
     let lines = (1001..=1008).map(|n: u32| (n.to_string(), None));
     let fixed = ("1090".to_string(), Some("sip:door@127.0.0.90".to_string()));

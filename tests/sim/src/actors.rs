@@ -22,7 +22,7 @@ use crate::world::{Event, World};
 
 const DAY_MS: u64 = 86_400_000;
 
-/// The effects of one incarnation's actors.
+/// Side effects for one incarnation's actors.
 pub struct SimEffects {
     pub lived: Lived,
     pub state: SharedState,
@@ -56,7 +56,7 @@ impl Effects for SimEffects {
         self.lived.sim.world().note(&format!("alarm {alarm:?} of {name}: {is_active}"));
     }
 
-    /// While there are faults, one probe in ten is lost.
+    /// While faults are active, one probe in ten is lost.
     fn send_options(
         &self,
         _: Vec<(IpAddr, LegTarget)>,
@@ -70,14 +70,14 @@ impl Effects for SimEffects {
         })
     }
 
-    /// Simulated carriers know us by address, so there is nothing to send.
+    /// Simulated carriers use IP authentication, so there is nothing to send.
     fn register(&self, _: Registration, unregister: CancellationToken) -> BoxFuture<'_, ()> {
         Box::pin(unregister.cancelled_owned())
     }
 
     fn next_task_due(&self, agent: TenantKey<AgentId>, campaigns: Vec<CampaignName>) -> BoxFuture<'_, Option<TimeMs>> {
         let world = self.lived.sim.world();
-        // A run must come to rest.
+        // No tasks fall due once the faults have stopped, so that the run quiesces.
         let node = world.nodes.get(&self.lived.node).filter(|_| !world.calm);
         Box::pin(std::future::ready(node.and_then(|node| next_task_due(&node.disk, &agent, &campaigns))))
     }
@@ -93,14 +93,14 @@ impl Effects for SimEffects {
         })
     }
 
-    /// No wallboard reads it here.
+    /// The simulation has no wallboard.
     fn service_level(&self, _: &Windows, _: &TenantKey<QueueName>) -> Option<u64> {
         None
     }
 }
 
 impl World {
-    /// Delivers a message between actors. A frozen node loses it.
+    /// Delivers a message between actors. A frozen node drops it.
     pub fn reach_actors(&self, node: u64, envelope: Envelope) {
         let node = self.nodes.get(&node).filter(|node| !node.frozen);
         if let Some(host) = node.and_then(|node| node.life.as_ref()?.actors.as_ref()) {
@@ -116,7 +116,8 @@ impl World {
         host.crash(&id).then_some(())
     }
 
-    /// At rest, each actor runs exactly once, on its node, and has done its work. Returns the violation.
+    /// Checks that, at quiescence, each actor runs exactly once, on its assigned node, and has done its work. Returns
+    /// the violation.
     pub fn check_actors(&self, state: &State) -> Option<String> {
         let entities = ActorId::entities(state);
         for (number, node) in &self.nodes {

@@ -1,5 +1,5 @@
-//! A caller's INVITE becomes a committed call with an actor, or is refused: like admission in
-//! the daemon, without SIP.
+//! Turns a caller's INVITE into a committed call with an actor, or rejects it. Mirrors the daemon's admission, without
+//! SIP.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -20,11 +20,11 @@ use crate::node::{Lived, Refusal};
 use crate::site;
 use crate::world::{Sim, World};
 
-/// As in the daemon: a caller who hears nothing for this long would soon repeat the INVITE.
+/// Delay before 100 Trying, as in the daemon. Without a response, the caller would soon retransmit the INVITE.
 const TRYING_AFTER: Duration = Duration::from_millis(150);
 
 impl World {
-    /// An INVITE has arrived at an incarnation of a node.
+    /// Queues an INVITE for admission at a node incarnation.
     pub fn admit(&mut self, node: u64, life: u64, far: u64) {
         if !self.has_lease(node) {
             return self.reply(node, life, far, FromExchange::Final(503));
@@ -36,7 +36,7 @@ impl World {
     }
 }
 
-/// Starts the admissions that are waiting.
+/// Spawns a task for each queued admission.
 pub fn begin(sim: &Sim) {
     loop {
         let next = sim.world().admissions.pop_front();
@@ -71,7 +71,7 @@ async fn admit(lived: Lived, far: u64) {
         return refuse(&lived, far, 503);
     };
     let line = caller.phone.starts_with("10");
-    // Only customers call with a whole number.
+    // Only customers have an E.164 caller ID.
     let number: Option<E164> = caller.phone.parse().ok();
     let now = TimeMs(lived.sim.world().clock(lived.node));
     let received_at = lived.with(|life| life.state.read().has_level(3).then_some(now)).flatten();
@@ -126,7 +126,7 @@ async fn admit(lived: Lived, far: u64) {
                 let known = Some(far).filter(|_| !withdrawn);
                 own.legs.insert(leg, Entry::new(call, known, epoch, true));
                 if withdrawn {
-                    // The caller hung up before the leg was made.
+                    // The caller hung up before the leg was created.
                     let gone = LegEvent::Ended {
                         sip_call_id: String::new(),
                         cause: Cause::CANCELLED,
@@ -168,7 +168,7 @@ fn refuse(lived: &Lived, far: u64, status: u16) {
     refuse_noting(lived, far, status, Arc::default());
 }
 
-/// Refuses a caller. `known` is set once the far end has acknowledged that.
+/// Rejects a caller. `is_acked` is set once the far end has acknowledged the rejection.
 fn refuse_noting(lived: &Lived, far: u64, status: u16, known: Arc<AtomicBool>) {
     let mut world = lived.sim.world();
     if world.life(lived.node, lived.life).is_some() {

@@ -1,13 +1,10 @@
-//! A stand-in for Raft: one log with leaders, terms, quorums, disks and a network between the
-//! nodes, deterministic to the last message.
+//! A deterministic Raft model: one log with leaders, terms, quorums, disks and a network between the nodes.
 //!
-//! It shows everything that the exchange can notice of real Raft. Entries arrive at the nodes
-//! one after the other, and late. A leader may die with entries that its successor has, or has
-//! not. A proposer may never learn the outcome of its proposal, and a request may be in the log
-//! twice. Followers fall behind, are cut off in one or both directions, and get snapshots.
-//! Leases are the cluster crate's own code. Not simulated: the messages of elections,
-//! conflicting logs (the end of a new leader's log is valid everywhere at once), and changes of
-//! membership.
+//! It reproduces all Raft behaviour that the PBX can observe. Entries reach the nodes at different times, and late. A
+//! leader may crash with entries that its successor does or does not have. A proposer may never learn the outcome of
+//! its proposal, and a request may appear in the log twice. Followers lag, are partitioned in one or both directions,
+//! and install snapshots. Leases use the cluster crate's real code. Not simulated: election messages, conflicting logs
+//! (a new leader's log takes effect on all nodes at once), and membership changes.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -22,58 +19,58 @@ use strowger_model::ports::{EntryMeta, Machine, Proposal, Table};
 use crate::liveness::boot_time;
 use crate::world::{Event, World};
 
-/// Between two heartbeats, ms.
+/// Heartbeat interval, in ms.
 pub const HEARTBEAT: u64 = 50;
 
-/// The outcome of one attempt to propose, as the cluster crate reports it.
+/// The result of one proposal attempt, as the cluster crate reports it.
 #[derive(Clone, Debug)]
 pub enum Answer {
     /// Applied, with this reply.
     Applied(Vec<u8>),
-    /// Surely not appended.
+    /// Definitely not appended.
     NotAppended,
 }
 
-/// The task that waits for the reply to a proposal.
+/// Identifies the task that awaits a proposal's reply.
 #[derive(Clone, Copy, Debug)]
 pub struct Origin {
-    /// The node that proposed.
+    /// The proposing node.
     pub node: u64,
     /// Its incarnation.
     pub life: u64,
-    /// Names the attempt.
+    /// Identifies the attempt.
     pub token: u64,
 }
 
-/// A message for a node, or a step of its own.
+/// A message to a node, or a local event on it.
 #[derive(Clone, Debug)]
 pub enum Message {
-    /// One of its tasks proposes.
+    /// A proposal from a local task.
     Propose(Origin, Proposal),
-    /// Another node forwards a proposal to it as leader.
+    /// A proposal forwarded to the leader.
     Forwarded(Origin, Proposal),
-    /// The outcome of an attempt of its own.
+    /// The result of a local proposal attempt.
     Answered(Origin, Answer),
-    /// As leader, it appends the proposals gathered so far.
+    /// The leader of this term appends the pending proposals.
     Append(u64),
-    /// The leader of a term sends its log up to an index.
+    /// The leader replicates its log up to an index.
     Entries {
         /// The leader.
         from: u64,
         /// Its term.
         term: u64,
-        /// Up to here.
+        /// The last index sent.
         upto: u64,
-        /// Up to here committed.
+        /// The leader's commit index.
         commit: u64,
     },
-    /// Its disk has synced up to an index.
+    /// The local disk has synced up to an index.
     Synced {
-        /// Its incarnation.
+        /// The incarnation that started the sync.
         life: u64,
         /// The term in which the entries arrived.
         term: u64,
-        /// Up to here.
+        /// The last index synced.
         upto: u64,
     },
     /// A follower has synced up to an index.
@@ -82,26 +79,25 @@ pub enum Message {
         from: u64,
         /// Its term.
         term: u64,
-        /// Up to here.
+        /// The last index synced.
         upto: u64,
     },
-    /// A majority confirmed it as leader, in answer to requests sent at this time.
+    /// A majority confirmed leadership of this term, in response to requests sent at this time.
     Confirmed(u64, u64),
-    /// As leader of a term, it learns from a majority how long ago, in ms, the last of them
-    /// confirmed another leader.
+    /// The leader of this term learns how long ago, in ms, any node of a majority last confirmed another leader.
     OtherLeader(u64, u64),
-    /// It was granted a lease.
+    /// A lease was granted.
     Granted {
-        /// When it asked.
+        /// When the request was sent.
         sent: u64,
-        /// How much of it is left, in ms.
+        /// Remaining lease time, in ms.
         remaining: u64,
-        /// How long the leader's leases run, ms.
+        /// The leader's lease duration, in ms.
         length: u64,
     },
 }
 
-/// One entry of the log.
+/// A log entry.
 #[derive(Clone)]
 pub struct Entry {
     term: u64,
@@ -110,43 +106,43 @@ pub struct Entry {
     origins: Vec<Origin>,
 }
 
-/// A node's view of Raft. Synced parts survive the death of the node.
+/// A node's view of Raft. Synced state survives a crash.
 #[derive(Clone, Default)]
 pub struct Member {
-    /// Synced up to here.
+    /// The last synced log index.
     pub have: u64,
-    /// Highest term heard of.
+    /// The highest term seen.
     pub term: u64,
-    /// The leader, as far as it knows.
+    /// The last known leader.
     pub leader: Option<u64>,
-    /// Committed up to here, as it knows.
+    /// The last known commit index.
     pub commit: u64,
-    /// The first entry of the term in which it led last.
+    /// The first index of the last term in which this node was leader.
     led_from: u64,
 }
 
-/// The log, and the present leader.
+/// The log and the current leader.
 pub struct Agreement {
-    /// The real leader.
+    /// The actual leader, regardless of what the nodes believe.
     pub leader: Option<u64>,
     /// Its term.
     pub term: u64,
     log: VecDeque<Entry>,
-    /// Index of the entry before the first one that any node still has.
+    /// The index before the oldest retained entry.
     base: u64,
-    /// Entries up to here are not sent any more: a node that lacks them gets a snapshot.
+    /// Entries up to this index are compacted: a node that lacks them gets a snapshot.
     cut: u64,
-    /// The real commit index.
+    /// The actual commit index.
     pub commit: u64,
-    /// The view of each node.
+    /// Each node's view.
     pub members: BTreeMap<u64, Member>,
-    /// The log position of each follower, as the leader knows it.
+    /// Each follower's match index, as known to the leader.
     matched: BTreeMap<u64, u64>,
     gathered: Vec<(Origin, Proposal)>,
-    /// Since when the leader has been unable to lead.
+    /// When the leader failed or lost its quorum.
     sick_since: Option<u64>,
     patience: u64,
-    /// The hash of the state after each entry, from the node that applied it first.
+    /// The state hash after each entry, from the first node to apply it.
     hashes: BTreeMap<u64, [u8; 16]>,
     /// Elections held.
     pub elections: u64,
@@ -187,7 +183,7 @@ impl Agreement {
         self.members.len() / 2 + 1
     }
 
-    /// Drops the end of the log that the new leader does not have.
+    /// Drops the log suffix that the new leader does not have.
     fn truncate(&mut self, last: u64) {
         let keep = last.saturating_sub(self.base);
         self.log.truncate(usize::try_from(keep).unwrap_or(usize::MAX));
@@ -198,40 +194,40 @@ impl Agreement {
 }
 
 impl World {
-    /// True while a node's process runs.
+    /// True while a node's process exists.
     pub fn is_alive(&self, node: u64) -> bool {
         self.nodes.get(&node).is_some_and(|node| node.life.is_some())
     }
 
-    /// True while a node's process is stopped.
+    /// True while a node's process is suspended.
     pub fn is_frozen(&self, node: u64) -> bool {
         self.nodes.get(&node).is_some_and(|node| node.frozen)
     }
 
-    /// True while a node's process runs and is not stopped.
+    /// True while a node's process is alive and not suspended.
     pub fn is_well(&self, node: u64) -> bool {
         self.is_alive(node) && !self.is_frozen(node)
     }
 
-    /// The time by which leases are measured.
+    /// The monotonic time used for leases.
     pub fn boot_time(&self) -> BootTime {
         boot_time(self.now())
     }
 
-    /// True while a node leads, as far as it knows.
+    /// True while a node believes it is the leader.
     pub fn leads(&self, node: u64) -> bool {
         let member = self.agreement.members.get(&node);
         member.is_some_and(|member| member.leader == Some(node))
     }
 
-    /// The same, and it has applied an entry of its own term.
+    /// True while a node believes it is the leader and has applied an entry of its own term.
     pub fn leads_up_to_date(&self, node: u64) -> bool {
         let applied = self.nodes.get(&node).map_or(0, |node| node.disk.applied);
         let member = self.agreement.members.get(&node);
         self.leads(node) && member.is_some_and(|member| applied >= member.led_from)
     }
 
-    /// A message of Raft arrives at a node.
+    /// Handles a Raft message at a node.
     pub fn agreement_message(&mut self, node: u64, message: Message) {
         let Some(own) = self.nodes.get_mut(&node) else {
             return;
@@ -266,8 +262,7 @@ impl World {
             }
             Message::OtherLeader(term, ago) => {
                 if term == self.agreement.term && self.agreement.leader == Some(node) {
-                    // Counted from the arrival of the answer, so the result is rather too late than
-                    // too early.
+                    // Measured from the response's arrival, so that the result errs on the late side.
                     let at = self.boot_time().minus(Duration::from_millis(ago));
                     self.with_leases(node, |leases| leases.bound_previous_leases(node, at));
                 }
@@ -292,7 +287,7 @@ impl World {
         match leader {
             None => self.answer(node, origin, Answer::NotAppended),
             Some(leader) if leader == node => self.take_in(node, origin, proposal),
-            // The process at the other end is gone.
+            // The leader's process has exited.
             Some(leader) if !self.is_alive(leader) => {
                 if self.is_linked(node, leader) {
                     self.answer(node, origin, Answer::NotAppended);
@@ -308,8 +303,7 @@ impl World {
         }
     }
 
-    /// A leader takes a proposal. One that was deposed without knowing it takes it too, and the
-    /// proposal is lost.
+    /// Queues a proposal at a leader. A deposed leader that has not noticed accepts it too, and the proposal is lost.
     fn take_in(&mut self, node: u64, origin: Origin, proposal: Proposal) {
         let now = self.boot_time();
         let life = self.nodes.get(&node).and_then(|node| node.life.as_ref());
@@ -341,7 +335,7 @@ impl World {
     pub fn push_entry(&mut self, node: u64, batch: Vec<Proposal>, origins: Vec<Origin>) {
         let entry = Entry {
             term: self.agreement.term,
-            // Raft's own entry at the start of a term has no stamp.
+            // The no-op entry at the start of a term has no timestamp.
             stamp_ms: self
                 .cluster_clock(node)
                 .filter(|_| !batch.is_empty())
@@ -355,7 +349,7 @@ impl World {
         self.replicate(node);
     }
 
-    /// The disk of a node needs time to sync.
+    /// Starts a disk sync, which completes after a delay.
     fn sync(&mut self, node: u64, term: u64, upto: u64) {
         let Some(own) = self.nodes.get(&node) else {
             return;
@@ -369,7 +363,7 @@ impl World {
         self.after(took, Event::Agreement(node, message));
     }
 
-    /// The leader sends its log to all nodes.
+    /// Sends the leader's log to all followers.
     fn replicate(&mut self, leader: u64) {
         let others: Vec<u64> = self.agreement.members.keys().copied().collect();
         for node in others.into_iter().filter(|node| *node != leader) {
@@ -468,7 +462,7 @@ impl World {
         }
     }
 
-    /// A node applies the entries that it has and knows to be committed.
+    /// Applies the entries that a node has synced and knows to be committed.
     fn apply(&mut self, node: u64) {
         let Some(member) = self.agreement.members.get(&node) else {
             return;
@@ -524,7 +518,7 @@ impl World {
         }
     }
 
-    /// An entry was applied for the first time: note its commands and check the resulting state.
+    /// Runs when the first node applies an entry: tracks its commands and checks the resulting state.
     fn applied_first(&mut self, index: u64, entry: &Entry, replies: &[Vec<u8>], state: &strowger_state::SharedState) {
         let hash = state.read().meta.hash;
         if self.plan.whole_log {
@@ -562,7 +556,7 @@ impl World {
         }
     }
 
-    /// The reply is sent back.
+    /// Sends a proposal's result back to its origin.
     fn answer(&mut self, from: u64, origin: Origin, answer: Answer) {
         let travel = if from == origin.node {
             0
@@ -575,7 +569,7 @@ impl World {
         self.after(travel, Event::Agreement(origin.node, message));
     }
 
-    /// A node that is too far behind takes over the leader's rows.
+    /// Installs the leader's snapshot on a node that is too far behind.
     fn install(&mut self, number: u64) {
         let leader = self.agreement.leader.filter(|leader| *leader != number);
         let Some(leader) = leader.filter(|leader| self.is_linked(*leader, number)) else {
@@ -601,7 +595,7 @@ impl World {
         }
     }
 
-    /// Heartbeats, leases and elections. The log is cut as well.
+    /// Drives heartbeats, leases, elections and log compaction.
     pub fn heartbeat(&mut self) {
         self.after(HEARTBEAT, Event::Heartbeat);
         self.pulse();
@@ -627,7 +621,7 @@ impl World {
             self.ask_voters(leader, &linked);
             self.steer_clock(leader);
         }
-        // Every node asks at each second heartbeat, so leases are renewed every 100 ms.
+        // Every node renews its lease on every second heartbeat, that is every 100 ms.
         if (now / HEARTBEAT).is_multiple_of(2) {
             for node in linked.into_iter().filter(|node| *node != leader) {
                 self.renew(leader, node, now);
@@ -662,7 +656,7 @@ impl World {
         }
     }
 
-    /// The running nodes that can exchange messages with `node`, including itself.
+    /// The running nodes with two-way connectivity to `node`, including itself.
     pub fn reached_by(&self, node: u64) -> Vec<u64> {
         let members = self.agreement.members.keys().copied();
         members
@@ -671,7 +665,7 @@ impl World {
             .collect()
     }
 
-    /// Replaces a leader that cannot lead.
+    /// Elects a new leader if the current one has failed or lost its quorum.
     fn elect(&mut self) {
         let leader = self.agreement.leader;
         let leads = leader
@@ -707,7 +701,7 @@ impl World {
             && voters.iter().filter(|voter| has(voter) <= has(&node)).count() >= self.agreement.majority()
     }
 
-    /// From now on, a node leads.
+    /// Makes a node the leader of a new term.
     pub fn lead(&mut self, heir: u64) {
         let have = self.agreement.members.get(&heir).map_or(0, |m| m.have);
         self.agreement.truncate(have);

@@ -1,7 +1,7 @@
-//! Panics and read errors in `apply`.
+//! Injects panics and read errors in `apply`.
 //!
-//! A panic on all nodes overlaps with any other fault. A fault of one node starts in a healthy cluster, and suspends the
-//! others until that node is repaired: its fence and its repair need a majority without it.
+//! A panic on all nodes may overlap with any other fault. A single-node fault starts only in a healthy cluster, and
+//! suspends other faults until that node is repaired: fencing and repair need a majority without it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,25 +17,25 @@ use crate::chance::Chance;
 use crate::disk::Writes;
 use crate::world::{Event, Sim, World};
 
-/// The interval of draws and repair steps.
+/// Interval between fault draws and repair steps.
 const STEP_MS: u64 = 250;
 /// A diverged node is fenced within this time. The periodic comparison would take up to 10 s.
 const FENCE_MS_MAX: u64 = 4_000;
-/// An armed fault that finds nothing to hit expires.
+/// An armed fault expires if it is not triggered within this time.
 const ARMED_MS_MAX: u64 = 2_000;
-/// The time for a retry after its backoff.
+/// Time allowed for a retry after its backoff.
 const RETRY_MS: u64 = 2_000;
 
-/// Prefixes of the kinds of step that panic.
+/// Prefixes of the step kinds that panic.
 const KINDS: [&str; 7] =
     ["command", "command CallArrived", "command CallObserved", "command Tick", "command Co", "deadline", ENTRY_START];
 
-/// A bug that hits about half of the subjects of some kinds.
+/// An injected bug that hits about half of the subjects of the matching step kinds.
 #[derive(Clone, Copy, Debug)]
 struct Poison {
     prefix: &'static str,
     subject_bit: u64,
-    /// The panic comes only when the entry is written, so the culprit has to be found by bisection.
+    /// The panic is delayed until the entry is written, so the culprit must be found by bisection.
     is_delayed: bool,
 }
 
@@ -54,20 +54,20 @@ struct Victim {
     since: u64,
 }
 
-/// The state of these faults.
+/// Fault injection state for `apply`.
 pub struct ApplyFaults {
     chance: Chance,
-    /// The poison of new entries, and until when.
+    /// The poison that all nodes apply to new entries, and when it expires.
     outbreak: Option<(Poison, u64)>,
-    /// By log index, so that every node and every replay panics alike.
+    /// Keyed by log index, so that every node and every replay panics identically.
     poisoned: BTreeMap<u64, Poison>,
     victim: Option<Victim>,
-    /// Until then, a backoff may delay calls.
+    /// A backoff may delay calls until this time.
     pub backoff_until: u64,
 }
 
 impl ApplyFaults {
-    /// None yet.
+    /// Starts with no active fault.
     pub fn new(seed: u64) -> Self {
         Self {
             chance: Chance::new(seed ^ 0xBAD),
@@ -83,7 +83,7 @@ impl ApplyFaults {
         self.victim.is_some()
     }
 
-    /// True for a node whose state is wrong until its repair.
+    /// True for a node whose state is corrupt and not yet repaired.
     pub fn is_damaged(&self, node: u64) -> bool {
         matches!(self.phase(node), Some(Phase::Diverged | Phase::Fenced))
     }
@@ -109,7 +109,7 @@ impl Poison {
     }
 }
 
-/// Draws a fault, or follows the current one to its repair.
+/// Draws a new fault, or advances the current one towards its repair.
 pub fn step(sim: &Sim) {
     let mut world = sim.world();
     let victim = world.apply_faults.victim;
@@ -187,7 +187,7 @@ impl World {
         Some((replies, writes))
     }
 
-    /// The comparison of hashes has found a node wrong.
+    /// Fences a node that the hash comparison has found to be diverged.
     pub fn fence_diverged(&mut self, node: u64, index: u64) {
         if !self.apply_faults.is_damaged(node) {
             return self.broken("state-hash", format!("node {node} was told that it is wrong at {index}"));

@@ -8,10 +8,10 @@ use strowger_model::site::{
 
 use crate::site::TEMP_EXTENSION;
 
-/// Its number, from feature level 3.
+/// The attendant's number, available from feature level 3.
 pub const NUMBER: &str = "4060";
 
-/// Adds it to a site.
+/// Adds the attendant to a site.
 pub fn extend(site: &mut Site) {
     let operator = Extension::from("1003");
     site.extensions.entry(operator.clone()).or_default().directory_name = Some("Smith".into());
@@ -34,7 +34,7 @@ pub fn extend(site: &mut Site) {
     site.numbers.insert(NUMBER.into(), number);
 }
 
-/// The DTMF digits of a caller, each with its delay in ms.
+/// A caller's DTMF digits, each with its delay in ms.
 pub fn input(caller: u64) -> impl Iterator<Item = (u64, char)> {
     let keys = match caller % 4 {
         0 => "1003",

@@ -8,7 +8,7 @@ use crate::operators::act;
 use crate::site;
 use crate::world::World;
 
-/// One command, which may race with an answer or a failover.
+/// A random command, which may race with an answer or a failover.
 pub fn command(world: &mut World, state: &State) -> Option<Command> {
     let to = *world.chance.pick(&["1001", "4001", "4003"])?;
     let unconnected = state.calls.values().filter(|call| call.is_waiting() || call.is_ringing());
@@ -27,7 +27,7 @@ pub fn command(world: &mut World, state: &State) -> Option<Command> {
     }
 }
 
-/// A call between an extension and a customer, in either order.
+/// Originates a call between an extension and a customer, ringing either one first.
 pub fn originate(world: &mut World) -> Command {
     let n = world.chance.within(1, site::EXTENSIONS);
     let mut wish = Dial::new(format!("10{n:02}").as_str().into(), format!("077{n}"));

@@ -1,4 +1,4 @@
-//! Carrier outages, and the invariants of breakers and `cps_out`.
+//! Carrier outages, and the invariants of circuit breakers and `cps_out`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +21,7 @@ pub const CPS_OUT: u32 = 2;
 const CYCLE_MS: u64 = 70_000;
 const OUTAGE_MS: u64 = 20_000;
 
-/// What the checker has seen of the trunk.
+/// The checker's observed trunk state.
 #[derive(Debug, Default)]
 pub struct Carrier {
     /// The breaker was open after the previous entry.
@@ -49,7 +49,7 @@ impl World {
         }
     }
 
-    /// While the breaker is open, only probes are dialled; and automatic calls keep to `cps_out`.
+    /// Checks that only probes are dialled while the breaker is open, and that automatic calls respect `cps_out`.
     pub fn check_carrier(&mut self, state: &State) {
         let trunk = (tenant(), "out".into());
         let is_open = state.trunk_outage(&trunk).is_some();
@@ -87,18 +87,19 @@ fn rejection(record: &CdrRow) -> Option<u16> {
     last.cause.filter(|_| last.answered_at.is_none()).map(|cause| cause.status)
 }
 
-/// True for a call that a carrier or a node may have failed.
+/// True for a call whose failure may be due to a carrier or a node.
 pub fn is_refundable(record: &CdrRow) -> bool {
     rejection(record).is_some_and(|status| {
         record.disposition == Disposition::NodeLost || is_failover_status(status) || status == 603
     })
 }
 
-/// A call that an outage rejected is no attempt, unless its task had failed twice before, as a bad number would.
+/// A call rejected by an outage does not count as an attempt, unless its task had already failed twice, as a bad number
+/// would.
 pub fn check_refunds<'r>(tasks: &[Task], records: impl Iterator<Item = &'r CdrRow>) -> Result<(), String> {
     let mut failures = BTreeMap::<TaskId, u32>::new();
     for record in records.filter(|record| is_refundable(record)) {
-        // Only calls of level 3 have their campaign's queue.
+        // Only calls at level 3 record their campaign's queue.
         let Some(own) = record.task.as_ref().filter(|own| own.queue.is_some()) else {
             continue;
         };

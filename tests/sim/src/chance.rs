@@ -5,7 +5,7 @@
 pub struct Chance(u64);
 
 impl Chance {
-    /// The stream of `seed`.
+    /// Creates the stream for `seed`.
     pub fn new(seed: u64) -> Self {
         // Make neighbouring seeds differ from the first draw on.
         let mut chance = Self(seed ^ 0x5851_F42D_4C95_7F2D);
@@ -22,18 +22,17 @@ impl Chance {
         z ^ (z >> 31)
     }
 
-    /// A number from `low` to `high`, both included.
+    /// A uniform number in `low..=high`.
     pub fn within(&mut self, low: u64, high: u64) -> u64 {
         low + self.next() % (high.saturating_sub(low) + 1)
     }
 
-    /// True with a probability of `share` in a thousand.
+    /// True with a probability of `per_mille` in a thousand.
     pub fn once_in(&mut self, share: u64) -> bool {
         self.next() % 1_000 < share
     }
 
-    /// A random duration whose logarithm is evenly distributed, so short ones are as frequent as
-    /// long ones.
+    /// A log-uniform duration, so that short ones are as frequent as long ones.
     pub fn span(&mut self, low: u64, high: u64) -> u64 {
         let mut top = high.max(low);
         let doublings = u64::from((top / low.max(1)).max(1).ilog2());
@@ -41,7 +40,7 @@ impl Chance {
         self.within(low.min(top), top.max(low))
     }
 
-    /// One of `choices`.
+    /// A random element of `choices`.
     pub fn pick<'a, T>(&mut self, choices: &'a [T]) -> Option<&'a T> {
         if choices.is_empty() {
             return None;

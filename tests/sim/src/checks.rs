@@ -1,8 +1,8 @@
-//! The properties that must hold, one check for each.
+//! The properties that must hold, with one check each.
 //!
-//! Properties of the rows alone are checked after every entry ([`State::check_invariants`]). Properties of
-//! rows and phones together are checked each second of simulated time. Those count only while
-//! there is a majority: without one, the exchange cannot repair anything.
+//! State invariants are checked after every entry ([`State::check_invariants`]). Properties that relate the state to
+//! the phones are checked every simulated second. Their time limits run only while there is a quorum, since the cluster
+//! cannot repair anything without one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,39 +21,36 @@ use crate::phones::{Far, Progress, RINGS_MAX};
 use crate::promises::Talks;
 use crate::world::{Event, World};
 
-/// Interval of these checks, in ms.
+/// Interval of the periodic checks, in ms.
 const LOOK: u64 = 1_000;
-/// A node that can reach the majority gets its observations committed within this time, in ms:
-/// one attempt of a proposal whose outcome stays unknown because the leader died (2,000), the
-/// election (1,300), two slow syncs (1,800), and the next check.
+/// Time within which a node that can reach the majority commits its observations, in ms: one proposal attempt with an
+/// unknown outcome because the leader crashed (2,000), the election (1,300), two slow syncs (1,800), and the next
+/// check.
 const COMMIT_MAX: u64 = 6_000;
-/// How long an agent may stay busy with a call, in ms, although a reachable node knows that the
-/// agent has left it.
+/// How long an agent may remain busy, in ms, once a reachable node knows that the agent has hung up.
 const STUCK_MAX: u64 = COMMIT_MAX;
-/// How long a call may go on, in ms, although a reachable node knows that no party is left: the
-/// same time, plus 5 s after which ending a trunk leg is given up.
+/// How long a call may persist, in ms, once a reachable node knows that all parties have left: the commit limit plus
+/// the 5 s timeout for ending a trunk leg.
 const GHOST_MAX: u64 = COMMIT_MAX + 5_000;
-/// The same two limits if the phone's message has not arrived. The phone repeats a BYE that no
-/// node takes for 32 s. Or a node that was cut off took it, its calls have moved meanwhile, and
-/// it reports what it knows when it is back (20 s).
+/// Replaces those two limits if no reachable node has received the phone's message. A phone retransmits an unanswered
+/// BYE for 32 s. Alternatively, a partitioned node received it after its calls had moved, and reports it on rejoining
+/// (20 s).
 const UNTOLD_MAX: u64 = 32_000 + COMMIT_MAX;
-/// The same two limits if the node that took the phone's message died with it: sessions are
-/// refreshed every 90 s, and the call is cleared then.
+/// Replaces those two limits if the node that received the phone's message crashed before committing it. The session
+/// refresh, every 90 s, then clears the call.
 const UNHEARD_MAX: u64 = 90_000 + COMMIT_MAX + 5_000;
-/// How long a phone may go on talking, in ms, in a call that does not know it: until it
-/// refreshes its session, every 60 s, and the node that has its address by then answers that
-/// there is no such call.
+/// How long a phone may stay connected, in ms, after its leg has ended: until its session refresh, every 60 s, is
+/// rejected by the node that owns its address by then.
 const STRAY_MAX: u64 = 60_000 + COMMIT_MAX;
-/// How long a phone may ring, in ms, for a call that is over: until it stops by itself, if the
-/// node that was to cancel its INVITE has died as well.
+/// How long a phone may ring for an ended call, in ms: until its own timeout, if the node that should have cancelled
+/// the INVITE has also crashed.
 const RINGING_MAX: u64 = RINGS_MAX + 2_000;
-/// How long two calls may be at one agent's phone, in ms: the late-answer notice, and messages
-/// that are repeated until they arrive.
+/// How long an agent's phone may have two calls, in ms. Covers the late-answer notice and retransmissions.
 const DOUBLE_MAX: u64 = 15_000;
-/// A deadline may be overdue for so long, ms.
+/// How long a deadline may be overdue, in ms.
 const OVERDUE_MAX: u64 = 5_000;
 
-/// Occurrences of something that must not last long.
+/// Tracks the current occurrences of a time-bounded condition.
 #[derive(Clone, Debug, Default)]
 struct Lasting {
     since: BTreeMap<String, u64>,
@@ -61,7 +58,7 @@ struct Lasting {
     longest: u64,
 }
 
-/// The first broken property, and how close others came to their limits.
+/// The first violated property, and how close the others came to their limits.
 #[derive(Debug, Default)]
 pub struct Checks {
     broken: Option<(&'static str, String)>,
@@ -75,11 +72,11 @@ pub struct Checks {
     overdue: Lasting,
     /// Faults so far.
     pub faults: u64,
-    /// Calls in which two parties have talked.
+    /// Number of calls that were connected.
     pub talked: u64,
-    /// Calls in which they talk.
+    /// Currently connected calls.
     pub talks: Talks,
-    /// Where the service addresses were.
+    /// Service address placement after the previous entry.
     pub placements: crate::zones::Placements,
     /// Calls that were rejected at admission.
     pub rejections: crate::rejections::Rejections,
@@ -88,12 +85,12 @@ pub struct Checks {
 }
 
 impl Checks {
-    /// True once something is broken.
+    /// True once a property has been violated.
     pub fn is_broken(&self) -> bool {
         self.broken.is_some()
     }
 
-    /// This second does not count.
+    /// Excludes the current check interval from all time limits.
     fn pause(&mut self) {
         let all = [
             &mut self.stuck,
@@ -110,12 +107,12 @@ impl Checks {
         }
     }
 
-    /// The broken property, and a description.
+    /// The violated property and a description.
     pub fn broken(&self) -> Option<(&'static str, String)> {
         self.broken.clone()
     }
 
-    /// The longest duration of each thing that must not last long, in ms.
+    /// The longest duration of each time-bounded condition, in ms.
     pub fn longest(&self) -> [(&'static str, u64); 8] {
         [
             ("stuck-agent", self.stuck.longest),
@@ -131,7 +128,7 @@ impl Checks {
 }
 
 impl World {
-    /// A property is broken: the run ends here. The first finding is kept.
+    /// Records a property violation, which ends the run. Only the first is kept.
     pub fn broken(&mut self, property: &'static str, why: String) {
         self.note(&format!("BROKEN {property}: {why}"));
         self.checks.broken.get_or_insert((property, why));
@@ -153,7 +150,7 @@ impl World {
         self.check_moves(index, state);
     }
 
-    /// The leader's state, while there is a majority.
+    /// The leader's state, if it has a quorum and has applied all committed entries.
     pub fn agreed_state(&self) -> Option<SharedState> {
         let leader = self.agreement.leader?;
         let node = self.nodes.get(&leader)?;
@@ -163,14 +160,14 @@ impl World {
         (led && node.disk.applied == self.agreement.commit).then_some(state)
     }
 
-    /// Checks rows and phones together.
+    /// Checks the state against the phones.
     pub fn look(&mut self) {
         self.after(LOOK, Event::Look);
         self.forget_fars();
         self.read_events();
         self.audit_at_times();
         let Some(state) = self.agreed_state() else {
-            // Without a majority the exchange cannot repair anything now.
+            // Without a quorum, the cluster cannot repair anything.
             return self.checks.pause();
         };
         if self.now() < self.apply_faults.backoff_until {
@@ -190,7 +187,7 @@ impl World {
             };
             let role = LegRole::Agent(agent.id.clone());
             let legs = || call.legs.iter().filter(|leg| leg.role == role);
-            // An agent reserved for a customer who is being called has no leg yet.
+            // An agent reserved for an outbound call has no leg yet.
             let kept = matches!(call.stage, Stage::Dialling { .. }) && legs().next().is_none();
             if !kept && !legs().any(|leg| self.is_at_phone(leg.id)) {
                 let left = legs().filter(|leg| leg.is_live()).map(|leg| leg.id);
@@ -226,8 +223,8 @@ impl World {
         fars.any(|far| far.leg == Some(leg) && far.is_live())
     }
 
-    /// Under which name this counts: `known`, if a node that can reach the leader has been told
-    /// that these far ends have left.
+    /// The finding kind for legs whose far ends have hung up: `if_known` if a node that can reach the leader has
+    /// received every hangup.
     fn knowing(&self, left: impl Iterator<Item = LegId>, known: &'static str) -> &'static str {
         let mut all = true;
         for leg in left {
@@ -242,7 +239,7 @@ impl World {
         if all { known } else { "untold" }
     }
 
-    /// True for an incarnation that still runs and can reach the leader.
+    /// True for an incarnation that is still running and can reach the leader.
     fn is_reachable(&self, (node, life): (u64, u64)) -> bool {
         let own = self.nodes.get(&node).filter(|node| !node.frozen);
         let lives = own.and_then(|node| node.life.as_ref());
@@ -257,7 +254,7 @@ impl World {
             let what = format!("{} of epoch {} {:?}", call.id, call.epoch, call.stage);
             found.put(self.knowing(left, "ghost"), what);
         }
-        // A caller who has left must not be served any more.
+        // A caller who has hung up must not remain queued.
         let left = call.caller().is_some_and(|leg| {
             leg.role == LegRole::Caller && leg.seen != ObservedLegState::Ended && !self.is_at_phone(leg.id)
         });
@@ -354,14 +351,14 @@ impl World {
             && self.are_erasures_done(&state)
     }
 
-    /// True if every node runs and has applied all committed entries.
+    /// True if every node is running and has applied all committed entries.
     pub fn is_level(&self) -> bool {
         let commit = self.agreement.commit;
         let mut nodes = self.nodes.values();
         nodes.all(|node| node.life.is_some() && node.disk.applied == commit)
     }
 
-    /// A description of everything that still goes on.
+    /// Describes all outstanding work.
     pub fn going_on(&self) -> String {
         let Some(state) = self.agreed_state() else {
             let nodes = self.nodes.iter();
@@ -386,7 +383,7 @@ impl World {
         )
     }
 
-    /// True while a node stores a deadline of a call.
+    /// True while any node stores a call deadline.
     pub fn has_call_timers(&self) -> bool {
         self.nodes.values().any(|node| {
             let timers = node.disk.scan(Table::Timer, &[], None, usize::MAX);
@@ -394,7 +391,7 @@ impl World {
         })
     }
 
-    /// Checks the properties that must hold when all is over.
+    /// Checks the properties that must hold at the end of a run.
     pub fn check_end(&mut self) {
         let Some(state) = self.agreed_state() else {
             return self.broken("end", String::from("nobody leads"));
@@ -443,13 +440,13 @@ impl World {
         if let Some(why) = leaked {
             return self.broken("leaked-leg", why);
         }
-        // Deadlines that stay: old events, and those of agents.
+        // The expected remaining deadlines are event expiry and one per agent.
         let agents = state.read().agents.len();
         let timers = disk.scan(Table::Timer, &[], None, usize::MAX);
-        // Cases and opening hours have dates that lie ahead.
+        // Cases and opening hours have future deadlines.
         let has_dates = self.plan.customers > 0;
         let timers = timers.iter().filter(|(key, _)| !has_dates || accounts::is_for_a_call(key));
-        // A key begins with the time.
+        // A key starts with the due time.
         let timers: Vec<Option<Deadline>> = timers
             .map(|(key, _)| key.get(8..).and_then(decode_row))
             .filter(|deadline| !matches!(deadline, Some(Deadline::Hours(..))))

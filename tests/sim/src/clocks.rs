@@ -1,4 +1,5 @@
-//! The real cluster clock over system clocks that step, and the invariants of time. The wiring repeats `cluster/src/clock.rs`.
+//! The real cluster clock on top of system clocks that step, and the time invariants. The wiring mirrors
+//! `cluster/src/clock.rs`.
 
 use strowger_lease::ClusterClock;
 use strowger_model::call::cdr::CdrRow;
@@ -10,22 +11,22 @@ use crate::world::World;
 
 const HOUR: i64 = 3_600_000;
 const DAY: i64 = 24 * HOUR;
-/// The errors of a wrong clock, in ms.
+/// Clock steps to inject, in ms.
 const STEPS: [i64; 6] = [365 * DAY, -200 * DAY, 2 * HOUR, -2 * HOUR, 3 * DAY, -5_000];
-/// The model of the customers knows business hours only for the length of a run.
+/// A small step, because the customer model has business hours only for the duration of a run.
 const STEP_WITH_CUSTOMERS: i64 = 30_000;
-/// Ordinary skew, and the errors of reading a clock.
+/// Tolerance for normal skew and clock read errors.
 const SLACK_MS: u64 = 1_000;
 
-/// The errors of the system clocks, apart from ordinary skew.
+/// Injected system clock errors, in addition to normal skew.
 #[derive(Default)]
 pub struct Clocks {
-    /// The error that all clocks share.
+    /// The error common to all clocks.
     common_ms: i64,
-    /// The one node with a further error, and that error.
+    /// The one node with an additional error, and that error.
     odd: Option<(u64, i64)>,
     was_majority_wrong: bool,
-    /// The term and index of a step that is not applied yet.
+    /// The term and index of a clock step that has not been applied yet.
     pending: Option<(u64, u64)>,
     /// The date of the last applied entry.
     date_ms: u64,
@@ -53,7 +54,7 @@ impl World {
     pub fn disturb_clocks(&mut self, node: u64) {
         let step = self.chance.pick(&STEPS).copied().unwrap_or(DAY);
         match self.chance.within(0, 9) {
-            // It stays the same node, because the readings of two would overlap and form a majority.
+            // Always the same node, because the readings of two outliers could overlap and form a majority.
             0..=1 => self.clocks.odd = Some((self.clocks.odd.map_or(node, |(odd, _)| odd), step)),
             2 if self.clocks.common_ms != 0 => self.clocks.common_ms = 0,
             2 if self.level_in_force() >= 3 => {
@@ -76,7 +77,7 @@ impl World {
         (self.clocks.common_ms, self.clocks.odd) = (0, None);
     }
 
-    /// A node's state has been loaded, or has advanced.
+    /// Updates a node's cluster clock after its state has been loaded or has advanced.
     pub fn clock_applied(&self, node: u64) {
         if let Some(life) = self.nodes.get(&node).and_then(|node| node.life.as_ref()) {
             if !self.leads(node) {
@@ -86,7 +87,7 @@ impl World {
         }
     }
 
-    /// The clock readings of a lease renewal.
+    /// Exchanges clock readings, as a lease renewal does.
     pub fn exchange_clocks(&self, leader: u64, node: u64) {
         let (now, system_ms) = (self.boot_time(), self.system_clock(node));
         if let Some((leader, follower)) = self.cluster_clock(leader).zip(self.cluster_clock(node)) {
@@ -98,7 +99,7 @@ impl World {
         }
     }
 
-    /// Lets the leader compare the clocks, and append a step.
+    /// Has the leader compare the clock readings and append a step if needed.
     pub fn steer_clock(&mut self, leader: u64) {
         let (now, term, own) = (self.boot_time(), self.agreement.term, (leader, self.system_clock(leader)));
         let (voters, is_current) = (Vec::from_iter(1..=self.plan.nodes), self.leads_up_to_date(leader));
@@ -125,14 +126,14 @@ impl World {
         }
     }
 
-    /// Checks the time of an entry, and the durations of its CDRs.
+    /// Checks an entry's timestamp and the durations of its CDRs.
     pub fn check_time(&mut self, state: &State, cdrs: &[CdrRow]) {
         let (real, date) = (self.plan.start_ms + self.now(), state.meta.now.0);
         let before = std::mem::replace(&mut self.clocks.date_ms, date);
         if !self.clocks.was_majority_wrong && (date > real + SLACK_MS || date + SLACK_MS < before) {
             self.broken("cluster-time", format!("a minority moved the date from {before} to {date} at {real}"));
         }
-        // Catching up with what passed for an outage takes as long as the outage.
+        // After a jump that looked like an outage, catching up takes as long as the apparent outage.
         if state.retention_now().0 > real + self.now() + SLACK_MS {
             self.broken("early-retention", format!("data expires by {} at {real}", state.retention_now()));
         }
@@ -146,7 +147,7 @@ impl World {
         }
     }
 
-    /// True once the leader's date is the real one.
+    /// True once the leader's date matches real time.
     pub fn is_date_right(&self) -> bool {
         let date = self.clock(self.agreement.leader.unwrap_or(0));
         date.abs_diff(self.plan.start_ms + self.now()) <= SLACK_MS

@@ -1,7 +1,7 @@
 //! The `delivery` invariant: every acknowledged item is delivered or visibly failed.
 //!
-//! The ledger is filled from committed commands and their replies, never from rows. It is checked when the run is at
-//! rest. Only an erasure releases an item.
+//! The ledger is built from committed commands and their replies, never from rows. It is checked once the run has
+//! quiesced. Only an erasure releases an item.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ use crate::world::World;
 enum Item {
     Inbound(MessageId),
     Outbound(MessageId),
-    /// An entry of a call list.
+    /// A call list entry.
     CampaignLead(TaskId),
     /// A record that an agent saved about a call.
     SalesLead,
@@ -31,7 +31,7 @@ enum Item {
 /// Everything that was acknowledged.
 #[derive(Default)]
 pub struct Ledger {
-    /// By their unique texts.
+    /// Keyed by their unique text.
     items: BTreeMap<String, Item>,
     /// The last message of each conversation when an agent closed it.
     handled: BTreeMap<InteractionId, u32>,
@@ -40,7 +40,7 @@ pub struct Ledger {
 }
 
 impl World {
-    /// Enters what a committed command has acknowledged.
+    /// Records the item that a committed command acknowledged.
     pub fn track_delivery(&mut self, command: &Command, reply: &Reply) {
         let acknowledged = match (command, reply) {
             (Command::Conversation { change, .. }, Reply::Conversation(reply)) => {
@@ -71,7 +71,7 @@ impl World {
         }
     }
 
-    /// Expects the messages up to `last` at the end of another conversation.
+    /// Moves the expected messages up to `last` to the end of the conversation `into`.
     fn track_merge(&mut self, last: MessageId, into: InteractionId) {
         let ledger = &mut self.ledger;
         let offset = ledger.lengths.get(&into).copied().unwrap_or(0);
@@ -132,7 +132,7 @@ impl World {
         site::marked_in(text).is_some_and(|customer| self.erasures.contains_key(&customer))
     }
 
-    /// The counter for what became of an item; `None` if it is lost.
+    /// The activity counter for an item's final state; `None` if the item was lost.
     fn fate(&self, disk: &Disk, text: &str, item: Item) -> Option<&'static str> {
         let stored = |id| read::message(disk, id).filter(|message| message.content.text == text);
         let failed = |id| {
@@ -161,7 +161,8 @@ impl World {
                     return Some("leads dialled");
                 }
                 match task.state {
-                    // The dialers stop with the faults. The `task-lists` check shows that they would find it.
+                    // The diallers stop when the faults do. The `task-lists` check shows that they would find this
+                    // task.
                     TaskState::Due | TaskState::Again => Some("leads pending"),
                     TaskState::Never => Some("leads closed"),
                     TaskState::Done => (!task.note.is_empty()).then_some("leads closed"),

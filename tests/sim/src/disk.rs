@@ -1,5 +1,5 @@
-//! The disk of one node. Rows are written entry by entry without syncing, as the cluster does:
-//! a power failure deletes the newest, and they are applied again from the log.
+//! A node's disk. As in the real cluster, rows are written per entry without syncing: a power failure loses the newest,
+//! and they are reapplied from the log.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, VecDeque};
@@ -9,13 +9,13 @@ use strowger_model::ports::{Row, Rows, RowsRead, Table};
 type Key = (Table, Vec<u8>);
 /// The writes of one entry; `None` deletes a row.
 pub type Writes = BTreeMap<Key, Option<Vec<u8>>>;
-/// The entry before an entry, and the rows that the latter has overwritten.
+/// An entry's undo record: the previously applied index, and the rows that the entry overwrote.
 type Before = (u64, Vec<(Key, Option<Vec<u8>>)>);
 
-/// Entries whose rows a power failure may delete.
+/// Maximum number of entries that a power failure may lose.
 const UNSYNCED_MAX: usize = 128;
 
-/// Rows of one node and how far they have come.
+/// A node's rows and applied index.
 #[derive(Clone, Default)]
 pub struct Disk {
     rows: BTreeMap<Key, Vec<u8>>,
@@ -26,7 +26,7 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// The rows, with a layer above them for the writes of one entry.
+    /// An overlay on the rows that buffers one entry's writes.
     pub fn overlay(&self) -> Overlay<'_> {
         Overlay { base: self, writes: BTreeMap::new(), can_roll_back: false, fails_next_read: Cell::new(false) }
     }
@@ -53,12 +53,12 @@ impl Disk {
         self.undo.front().map_or(self.applied, |(before, _)| *before)
     }
 
-    /// Entries that a power failure may delete.
+    /// The number of entries that a power failure may lose.
     pub fn unsynced(&self) -> usize {
         self.undo.len()
     }
 
-    /// A power failure: the rows of the newest `entries` are lost.
+    /// Simulates a power failure that loses the rows of the newest `entries`.
     pub fn lose(&mut self, entries: usize) {
         for _ in 0..entries {
             let Some((applied, before)) = self.undo.pop_back() else {
@@ -79,12 +79,12 @@ impl Disk {
         self.rows.iter().map(|((table, key), value)| (*table, key.as_slice(), value.as_slice()))
     }
 
-    /// True when both hold the same rows, replies kept for repeated requests included.
+    /// True if both have the same rows, including the replies cached for duplicate requests.
     pub fn has_same_rows(&self, other: &Self) -> bool {
         self.rows == other.rows
     }
 
-    /// Copies the rows of another node, synced.
+    /// Replaces the rows with a synced copy of another node's.
     pub fn install(&mut self, other: &Self) {
         self.rows = other.rows.clone();
         self.applied = other.applied;
@@ -109,14 +109,14 @@ impl RowsRead for Disk {
     }
 }
 
-/// The writes of one entry, above the rows.
+/// One entry's writes, layered over the rows.
 pub struct Overlay<'a> {
     base: &'a Disk,
     /// The writes so far.
     pub writes: Writes,
     /// Without this, a panic is fatal.
     pub can_roll_back: bool,
-    /// The next read from the disk finds nothing, as after a checksum error, and resets this.
+    /// Makes the next disk read return nothing, as after a checksum error. That read clears the flag.
     pub fails_next_read: Cell<bool>,
 }
 

@@ -1,6 +1,5 @@
-//! Signalling and media of a node's incarnation, reduced to messages: the state of each leg
-//! towards its far end. This replaces the SIP stack and the RTP engine, which have tests of
-//! their own. Messages that SIP repeats until they are answered are repeated here too.
+//! A node's signalling and media, modelled as messages between each leg and its far end. This replaces the SIP stack
+//! and the RTP engine, which have their own tests. Messages that SIP retransmits are retransmitted here too.
 
 use std::time::Duration;
 
@@ -27,17 +26,17 @@ pub enum FromExchange {
     Ringing,
     /// Our 200 to the caller.
     Ok,
-    /// A final refusal of the caller.
+    /// A final error response to the caller.
     Final(u16),
     /// ACK of a phone's 200.
     Ack,
-    /// ACK of a phone's final refusal.
+    /// ACK of a phone's final error response.
     AckRefusal,
     /// CANCEL of the INVITE of this epoch.
     Cancel(u32),
     /// BYE under this epoch.
     Bye(u32),
-    /// The change of the session is agreed, or not.
+    /// A re-INVITE is accepted or rejected.
     Agree(bool),
     /// 200 to a refresh.
     Refreshed,
@@ -45,32 +44,30 @@ pub enum FromExchange {
     Done,
     /// 200 to CANCEL.
     TakenBack,
-    /// 481: no such leg here.
+    /// 481 Call/Transaction Does Not Exist.
     Gone,
 }
 
-/// As in the daemon: how long the end of a leg may take after we asked for it, in ms.
+/// Time allowed for a leg to end after we request it, in ms, as in the daemon.
 const ENDING: u64 = 2_000;
-/// The same for a leg that holds a channel of a trunk.
+/// The same for a leg that occupies a trunk channel.
 const ENDING_TRUNK: u64 = 5_000;
-/// How long a final answer is repeated, and how long an INVITE waits for any answer (64 · T1),
-/// in ms.
+/// How long a final response is retransmitted, and how long an INVITE waits for any response (64 · T1), in ms.
 const PATIENCE: u64 = 32_000;
-/// How long the answer to a BYE waits for the commit, in ms.
+/// How long the response to a BYE waits for the commit, in ms.
 const BYE_WAIT: u64 = 5_000;
-/// Interval at which a session is refreshed, in ms.
+/// Session refresh interval, in ms.
 const REFRESH: u64 = 90_000;
-/// How long a sound lasts, ms.
+/// Duration of every prompt, in ms.
 pub const SOUND: u64 = 3_000;
 
-/// A leg of one incarnation.
+/// A leg's signalling state in one incarnation.
 #[derive(Clone, Debug)]
 pub struct Entry {
-    /// Its call.
     pub call: CallId,
-    /// Its far end.
+    /// The far end's number.
     pub far: Option<u64>,
-    /// The epoch under which messages are sent for it.
+    /// The epoch under which the leg's messages are sent.
     pub epoch: u32,
     /// The epoch of its INVITE, which a CANCEL has to match.
     invite_epoch: u32,
@@ -78,14 +75,14 @@ pub struct Entry {
     answered: bool,
     acked: bool,
     heard: bool,
-    /// We are ending it. True if its agent hears the late-answer notice first.
+    /// Set once we are ending the leg. True while its agent is played the late-answer notice.
     ending: Option<bool>,
-    /// Its end was reported.
+    /// The leg's end has been reported.
     pub ended: bool,
-    /// Its far end sent a BYE that is not answered yet.
+    /// The far end sent a BYE that has not been answered yet.
     bye_waits: bool,
     held: bool,
-    /// The call's actor needs it no more.
+    /// The call actor no longer needs the leg.
     pub gone: bool,
     plays: u64,
     playing: Option<(u64, Audio)>,
@@ -93,7 +90,7 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// A leg without any events so far.
+    /// A new leg with no events.
     pub fn new(call: CallId, far: Option<u64>, epoch: u32, incoming: bool) -> Self {
         Self {
             call,
@@ -126,12 +123,12 @@ impl Entry {
     }
 }
 
-/// Everything another node needs to resume a leg: the far end's number.
+/// A leg's checkpoint. Another node needs only the far end's number to resume it.
 pub fn checkpoint(far: u64) -> Vec<u8> {
     far.to_be_bytes().to_vec()
 }
 
-/// The far end a checkpoint names.
+/// Decodes the far end's number from a checkpoint.
 pub fn far_of(checkpoint: &[u8]) -> Option<u64> {
     checkpoint.try_into().ok().map(u64::from_be_bytes)
 }
@@ -140,14 +137,14 @@ fn ended(cause: Cause) -> LegEvent {
     LegEvent::Ended { sip_call_id: String::new(), cause, forward: Vec::new(), other_than: None, quality: None }
 }
 
-/// Pause in ms before a message is repeated; `None` when it is given up (RFC 3261 §17.1.2.2,
-/// timers E and F; a refusal is repeated at the same intervals, §17.2.1, timers G and H).
+/// Delay before the next retransmission in ms; `None` once the transaction times out (RFC 3261 §17.1.2.2, timers E and
+/// F; error responses use the same intervals, §17.2.1, timers G and H).
 pub fn repeat_after(attempt: u32) -> Option<u64> {
     let sent_for: u64 = (0..attempt).map(|n| (500u64 << n.min(3)).min(4_000)).sum();
     (sent_for < PATIENCE).then(|| (500u64 << attempt.min(3)).min(4_000))
 }
 
-/// Signalling and media of one incarnation, as its call actors use them.
+/// One incarnation's signalling and media, as used by its call actors.
 pub struct SimLegs(pub Lived);
 
 impl SimLegs {
@@ -221,7 +218,7 @@ impl Legs for SimLegs {
     }
 
     fn notify_transfer(&self, _leg: LegId, _report: TransferReport) {
-        // The phones here ask for no transfer.
+        // Simulated phones never request a transfer.
     }
 
     fn end(&self, leg: LegId, cause: Cause) {
@@ -291,7 +288,7 @@ impl Legs for SimLegs {
             let Some(own) = world.life(node, life) else {
                 return;
             };
-            // A leg that has ended for us is still ended properly at its far end.
+            // A leg that has ended locally is kept, so that its far end is still hung up properly.
             match own.legs.get_mut(&leg) {
                 Some(entry) if entry.ended => entry.gone = true,
                 _ => drop(own.legs.remove(&leg)),
@@ -311,7 +308,7 @@ impl World {
         Some(Sender { node, life, leg, far })
     }
 
-    /// Sends a message about a leg.
+    /// Sends a message on a leg.
     fn say(&mut self, node: u64, life: u64, leg: LegId, message: FromExchange) {
         if let Some(sender) = self.sender(node, life, leg) {
             self.leave(sender, message, 0);
@@ -324,7 +321,7 @@ impl World {
         }
     }
 
-    /// Passes an event to the call's actor, or stores it until the actor runs.
+    /// Passes an event to the call actor, or buffers it until the actor is running.
     pub fn report(&mut self, node: u64, life: u64, leg: LegId, event: LegEvent) {
         self.note(&format!("node {node} hears of {leg}: {event:?}"));
         let Some(own) = self.life(node, life) else {
@@ -344,7 +341,7 @@ impl World {
         }
     }
 
-    /// The call's actor runs: pass on the events that were stored for it.
+    /// Delivers the buffered events once the call actor is running.
     pub fn opened(&mut self, node: u64, life: u64, leg: LegId) {
         let Some(own) = self.life(node, life) else {
             return;
@@ -361,7 +358,7 @@ impl World {
     }
 
     fn resume(&mut self, node: u64, life: u64, call: &CallRow, leg: LegId, patient: bool) -> bool {
-        // The old process may keep the ports a little longer.
+        // The old process may still hold the ports briefly.
         let occupied = patient && self.chance.once_in(100);
         let Some(own) = self.life(node, life) else {
             return true;
@@ -383,7 +380,7 @@ impl World {
         let incoming = row.role == LegRole::Caller && row.target.is_none();
         let far = row.checkpoint.as_deref().and_then(far_of);
         let answered = row.seen == ObservedLegState::Answered;
-        // The caller's INVITE was repeated before this and has become another call.
+        // The caller's INVITE may already have been retransmitted and admitted as another call.
         let taken = !answered && own.legs.values().any(|entry| entry.far == far && !entry.ended);
         let mut entry = Entry::new(call.id, far.filter(|_| !taken), call.epoch, incoming);
         (entry.answered, entry.held) = (answered, row.held);
@@ -482,7 +479,7 @@ impl World {
             self.say(node, life, leg, FromExchange::Final(status));
             self.report(node, life, leg, ended(cause));
         } else if entry.answered {
-            // The agent's answer crossed this: the agent hears the late-answer notice first.
+            // The agent's answer crossed the hangup, so play the late-answer notice first.
             let parts = !entry.incoming && !entry.acked && self.is_agent(node, life, leg);
             if parts && self.chance.once_in(700) {
                 self.part(node, life, leg);
@@ -519,8 +516,8 @@ impl World {
         calls.any(|call| call.leg(leg).is_some_and(|leg| matches!(leg.role, LegRole::Agent(_))))
     }
 
-    /// A message leaves its node, unless the incarnation is over, stopped or without a lease, or
-    /// the network loses the message. Messages that need an answer are then repeated.
+    /// Transmits a message, unless the incarnation has ended, is frozen or has no lease, or the network drops it.
+    /// Messages that need a response are then retransmitted.
     pub fn leave(&mut self, sender: Sender, message: FromExchange, attempt: u32) {
         let has_lease = self.has_lease(sender.node);
         let frozen = self.is_frozen(sender.node);
@@ -561,14 +558,14 @@ impl World {
             let travel = self.chance.within(1, 20);
             return self.after(travel, Event::ToPhone(sender.far, message));
         }
-        // If the ACK of a refusal is lost, the phone repeats the refusal and gets another ACK.
+        // If the ACK of an error response is lost, the phone retransmits the response and gets another ACK.
         let once = matches!(message, FromExchange::Trying | FromExchange::Ringing | FromExchange::AckRefusal);
         if let Some(pause) = repeat_after(attempt).filter(|_| !once) {
             self.after(pause, Event::Leave(sender, message, attempt + 1));
         }
     }
 
-    /// A message for a leg that is here.
+    /// Handles a message for a leg on this node.
     pub fn signal(&mut self, node: u64, life: u64, leg: LegId, message: &FromPhone) {
         let Some(entry) = self.with_leg(node, life, leg, |entry| {
             entry.heard = true;
@@ -610,8 +607,7 @@ impl World {
                 }
                 self.report(node, life, leg, ended(Cause::NORMAL));
             }
-            // The phone answers an old CANCEL in the same way; its INVITE gets an answer of its
-            // own.
+            // The phone responds to a stale CANCEL in the same way; its INVITE gets a separate response.
             FromPhone::Done if !entry.answered => {}
             FromPhone::Done | FromPhone::Gone => {
                 if entry.ending.is_some() {
@@ -625,7 +621,7 @@ impl World {
             }
             FromPhone::Ringing => {}
             FromPhone::Answer => self.far_answered(node, life, leg, &entry),
-            // The phone stopped ringing by itself or because it was cancelled.
+            // The phone stopped ringing on its own, or because of a CANCEL.
             FromPhone::Final(status) => {
                 self.say(node, life, leg, FromExchange::AckRefusal);
                 self.report(node, life, leg, ended(Cause::from_status(*status)));
@@ -643,7 +639,7 @@ impl World {
         }
     }
 
-    /// Answers a far end's BYE, once.
+    /// Responds to the far end's pending BYE, at most once.
     fn parted(&mut self, node: u64, life: u64, leg: LegId) {
         let waits = |entry: &mut Entry| std::mem::take(&mut entry.bye_waits);
         if self.with_leg(node, life, leg, waits) == Some(true) {
@@ -658,7 +654,7 @@ impl World {
                 self.report(node, life, leg, LegEvent::Answered(entry.facts()));
             }
             None if entry.acked => self.say(node, life, leg, FromExchange::Ack),
-            // The commit of its answer is under way.
+            // The answer is still being committed.
             None => {}
             Some(true) => self.say(node, life, leg, FromExchange::Ack),
             Some(false) => {
@@ -681,7 +677,7 @@ impl World {
         }
     }
 
-    /// A timer of an incarnation's signalling or media.
+    /// Handles a signalling or media timer.
     pub fn duty(&mut self, sender: Sender, duty: Duty) {
         let (node, life, leg) = (sender.node, sender.life, sender.leg);
         if self.is_frozen(node) {

@@ -1,21 +1,19 @@
-//! Faults, drawn from the seed.
+//! Fault injection, driven by the seed.
 //!
-//! Every fault ends by itself, and a majority of the nodes always comes back. For moments there
-//! may be none.
+//! Every fault is temporary, and a majority of the nodes always recovers. Quorum may be lost briefly.
 
 use crate::world::{Event, World};
 
-/// One fault.
+/// The kind of fault to inject.
 #[derive(Clone, Copy, Debug)]
 pub enum Fault {
-    /// Any fault, and later another one.
+    /// Injects a random fault and schedules the next.
     Any,
-    /// A node is killed, and others later, at this interval.
+    /// Kills a node and schedules the next kill at the plan's fixed interval.
     Kill,
 }
 
 impl World {
-    /// Lets this fault happen.
     pub fn fault(&mut self, fault: Fault) {
         if self.calm {
             return;
@@ -57,7 +55,7 @@ impl World {
                 self.after(down, Event::Start(node));
             }
             30..=34 => {
-                // The power fails everywhere.
+                // All nodes lose power.
                 for node in 1..=self.plan.nodes {
                     self.kill(node, true, false);
                     let down = self.chance.span(100, 5_000);
@@ -69,7 +67,7 @@ impl World {
                 self.freeze(node, ms);
             }
             55..=69 => {
-                // A node is cut off from all others, in one or both directions.
+                // Partitions a node from all others, in one or both directions.
                 let until = self.now() + self.chance.span(100, 15_000);
                 let (out, back) = (self.chance.once_in(700), self.chance.once_in(700));
                 self.note(&format!("node {node} is cut off, out {out}, in {back}"));
@@ -83,7 +81,7 @@ impl World {
                 }
             }
             70..=77 => {
-                // One direction between two nodes fails.
+                // A link between two nodes fails in one direction.
                 let other = self.chance.within(1, self.plan.nodes);
                 let until = self.now() + self.chance.span(100, 15_000);
                 self.note(&format!("nothing gets from node {node} to node {other}"));
@@ -111,7 +109,7 @@ impl World {
         }
     }
 
-    /// Ends all faults, stops new callers, and repairs everything.
+    /// Stops faults and new callers, and repairs everything.
     pub fn calm_down(&mut self) {
         self.note("calm");
         self.calm = true;

@@ -9,7 +9,7 @@ use crate::world::{Event, World};
 
 const MOBILES: [&str; 2] = ["881", "882"];
 
-/// New settings for the extension that outside callers reach.
+/// Random settings for the extension that external callers reach.
 pub fn change(world: &mut World) -> Option<Command> {
     let change = FollowMeChange {
         enabled: Some(world.chance.within(0, 3) > 0),
@@ -21,7 +21,7 @@ pub fn change(world: &mut World) -> Option<Command> {
 }
 
 impl World {
-    /// A mobile that has answered may press a digit.
+    /// A mobile that has answered may send a confirmation digit.
     pub fn may_confirm(&mut self, far: u64) {
         let number = self.fars.get(&far).and_then(|far| far.phone.strip_prefix("beyond "));
         if number.is_some_and(|number| MOBILES.contains(&number))

@@ -10,7 +10,7 @@ use strowger_model::security::access::{AuditRow, Author};
 
 use crate::world::World;
 
-/// How long clients use one key, ms.
+/// How long clients reuse one key, in ms.
 const KEY_MS: u64 = 15_000;
 const OPERATION: &str = "keyed step";
 

@@ -11,7 +11,7 @@ fn queue() -> QueueId {
     QueueId::new(JobKind::Fax, MAIL_TARGET)
 }
 
-/// A random change of one of three jobs.
+/// A random change to one of three jobs.
 pub fn change(world: &mut World) -> Option<Command> {
     let job = Job::new(world.chance.within(1, 3), "");
     let change = match world.chance.within(0, 6) {

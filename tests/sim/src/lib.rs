@@ -1,52 +1,50 @@
-//! The exchange under simulation: the real state machine, actors, cluster duties and
-//! leases on several nodes. The network, the disks, the clocks and all phones are simulated
-//! from one seed, on virtual time and without sockets.
+//! Deterministic simulation of the PBX: the real state machine, actors, cluster jobs and leases on several nodes. The
+//! network, disks, clocks and phones are simulated from one seed, on virtual time and without sockets.
 //!
-//! The same seed gives the same run to the last line of its trace, so a failure can be named by
-//! a number.
+//! The same seed produces the same trace, line for line, so a seed is enough to reproduce a failure.
 //!
-//! | module | what it does |
+//! | module | purpose |
 //! |---|---|
-//! | `world` | the queue of events, virtual time, the network |
-//! | `agreement` | a stand-in for Raft: one log, leaders, quorums, snapshots |
-//! | `liveness` | the leases of the cluster crate on virtual time |
-//! | `clocks` | the cluster clock, steps of system clocks, and the invariants of time |
-//! | `disk` | rows, and their loss in a power failure |
-//! | `node` | incarnations of nodes, which run the exchange's own code |
-//! | `exchange` | a stand-in for SIP and RTP: legs as messages |
-//! | `routing` | messages for legs that are not here |
-//! | `admission` | an INVITE becomes a call |
-//! | `phones` | callers, agents, lines, customers |
-//! | `operators` | sign agents in and out, drain nodes, change the site |
-//! | `customers` | customers with their cases, and calls for campaigns |
+//! | `world` | event queue, virtual time, network |
+//! | `raft` | a Raft model: one log, leaders, quorums, snapshots |
+//! | `liveness` | the cluster crate's leases on virtual time |
+//! | `clocks` | the cluster clock, system clock steps, and time invariants |
+//! | `disk` | row storage, and data loss on power failure |
+//! | `node` | node processes, which run the production code |
+//! | `legs` | a model of SIP and RTP: legs as messages |
+//! | `routing` | messages for legs that are not on the receiving node |
+//! | `admission` | turns an INVITE into a call |
+//! | `phones` | callers, agents, extensions, customers |
+//! | `operators` | agent sign-in and sign-out, node drains, site changes |
+//! | `customers` | customers, cases and campaign calls |
 //! | `channels` | conversations, connectors and their providers |
-//! | `voicemail` | a shared box, screening verdicts and kept messages |
+//! | `voicemail` | a shared mailbox, silence checks and saved messages |
 //! | `delivery` | the invariant that no acknowledged item is lost |
-//! | `erasure` | erasures, and the invariant that they leave nothing |
+//! | `erasure` | erasures, and the invariant that they leave no data behind |
 //! | `upgrade` | a rolling upgrade with a feature level raise |
-//! | `faults` | the faults |
-//! | `zones` | zone loss, and the invariants of failback |
-//! | `apply_faults` | panics and read errors in `apply`, the fence and the repair |
+//! | `faults` | fault injection |
+//! | `zones` | zone loss, and failback invariants |
+//! | `apply_faults` | panics and read errors in `apply`, fencing and repair |
 //! | `idempotency` | retries that race for an idempotency key |
 //! | `rejections` | the invariant that a rejected call never rings |
-//! | `checks` | the properties that must hold all the same |
-//! | `readers` | clients that read the events at changing nodes |
-//! | `promises` | what no entry may do to a call in which two parties talk |
-//! | `decisions` | what the core decides on a log, as JSON |
+//! | `checks` | the properties that must hold despite faults |
+//! | `readers` | event stream clients that switch between nodes |
+//! | `connected_calls` | invariants of connected calls |
+//! | `decisions` | the state machine's decisions for a log, as JSON |
 //!
-//! These modules repeat in messages what the daemon does with sockets. A change there has to be made here too:
+//! These modules model, with messages, what the daemon does with sockets. Keep them in sync with it:
 //!
-//! | module | repeats |
+//! | module | models |
 //! |---|---|
 //! | `admission` | `node/voice/telephony/src/signalling/admission.rs` |
-//! | `exchange` | `node/voice/telephony/src/legs.rs`, and the legs of `node/voice/sip` |
+//! | `legs` | `node/voice/telephony/src/legs.rs`, and the legs of `node/voice/sip` |
 //! | `routing` | `node/voice/telephony/src/failover/peer_relay.rs` and `orphaned_legs.rs` |
 //! | `channels::connector` | `node/background/src/channels/outbox.rs` and `inbound.rs` |
 //! | `erasure::job` | `node/background/src/gdpr/search.rs` and `wipe.rs` |
-//! | `agreement` | openraft |
+//! | `raft` | openraft |
 //!
-//! Not simulated: SIP and RTP themselves, registrations, RocksDB, QUIC, openraft's messages,
-//! the sockets of the death watch. Those have tests of their own with real processes.
+//! Not simulated: SIP and RTP themselves, registrations, RocksDB, QUIC, openraft's messages, and the crash detector's
+//! sockets. These have their own tests with real processes.
 
 mod actors;
 mod admission;
@@ -92,12 +90,12 @@ use crate::faults::Fault;
 pub use crate::plan::Plan;
 use crate::world::{Event, Sim};
 
-/// How long there are neither callers nor faults at the start, ms.
+/// Start-up period without callers or faults, in ms.
 pub(crate) const QUIET_START: u64 = 5_000;
-/// How long the exchange may take, in ms, to finish everything after the faults have ended.
-/// Waiting callers no longer hang up by then, so one who reaches voicemail records for the full five minutes.
+/// Time allowed for the cluster to quiesce after the faults stop, in ms. Waiting callers no longer hang up by then, so
+/// one who reaches voicemail records for the full five minutes.
 const REST_MAX: u64 = 600_000;
-/// Added for each phone in a call, since two agents may have to serve hundreds of callers.
+/// Added per phone in a call, since two agents may have to serve hundreds of callers.
 const REST_PER_PHONE: u64 = 5_000;
 
 /// The result of a run.
@@ -105,9 +103,9 @@ const REST_PER_PHONE: u64 = 5_000;
 pub struct Outcome {
     /// The seed.
     pub seed: u64,
-    /// Hash over the trace: equal for equal seeds.
+    /// Hash of the trace. Equal seeds give equal hashes.
     pub hash: String,
-    /// The broken property, and a description.
+    /// The violated property and a description.
     pub broken: Option<(&'static str, String)>,
     /// The last lines of the trace, or all if requested.
     pub trace: String,
@@ -115,34 +113,34 @@ pub struct Outcome {
     pub lasted_ms: u64,
     /// Calls admitted.
     pub calls: usize,
-    /// Calls in which two parties talked.
+    /// Calls that were connected.
     pub talks: u64,
-    /// Calls in which a customer was dialled for a campaign.
+    /// Outbound campaign calls.
     pub campaign_calls: u64,
     /// Cases that were opened.
     pub cases: usize,
-    /// Numbers that nobody may dial any more.
+    /// Numbers on the DNC list.
     pub opt_outs: usize,
-    /// How often each activity of channels, pacing, erasure and upgrades occurred.
+    /// Occurrences of each channel, pacing, erasure and upgrade activity.
     pub counts: BTreeMap<&'static str, u64>,
-    /// Events that each reader read.
+    /// Events read by each reader.
     pub events: usize,
-    /// Entries of the log.
+    /// Log entries.
     pub entries: u64,
-    /// Faults.
+    /// Faults injected.
     pub faults: u64,
-    /// Elections.
+    /// Leader elections.
     pub elections: u64,
-    /// The longest duration of each thing that must not last long, in ms.
+    /// The longest duration of each time-bounded condition, in ms.
     pub longest: [(&'static str, u64); 8],
-    /// The log, when it was wanted.
+    /// The Raft log, if requested.
     pub log: decisions::Log,
 }
 
-/// Runs `plan` to its end, or until a property is broken.
+/// Runs `plan` to completion, or until a property is violated.
 ///
 /// # Panics
-/// When no runtime can be made.
+/// If the runtime cannot be built.
 pub fn run(plan: Plan) -> Outcome {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
@@ -175,7 +173,7 @@ async fn play(plan: Plan) -> Outcome {
         }
         if plan.channels {
             world.after(0, Event::Converse);
-            // By then there is something to erase.
+            // Wait until there is data to erase.
             world.after(plan.busy_ms / 3, Event::Erase);
         }
         // A recorded log is replayed without fault injection.
@@ -209,16 +207,16 @@ async fn play(plan: Plan) -> Outcome {
             break;
         }
     }
-    // Timers of calls that are over still fire.
+    // Let the remaining timers of ended calls fire.
     if !sim.world().checks.is_broken() {
         let mut last = until + 120_000;
         sim.play(last).await;
-        // Those of voicemail and the echo test run for five minutes.
+        // Voicemail and echo test timers run for five minutes.
         while last < until + 320_000 && sim.world().has_call_timers() {
             last += 20_000;
             sim.play(last).await;
         }
-        // The last entry may still be on its way to a node.
+        // The last entry may still be in flight to a node.
         let mut more = 0;
         while !sim.world().is_level() && more < 1_000 {
             more += 10;
@@ -252,7 +250,7 @@ async fn play(plan: Plan) -> Outcome {
         longest: world.checks.longest(),
         log: std::mem::take(&mut world.log),
     };
-    // The nodes' tasks and the world refer to each other: separate them, so that both are freed.
+    // Break the reference cycle between the nodes' tasks and the world, so that both are freed.
     let nodes = std::mem::take(&mut world.nodes);
     drop(world);
     drop(nodes);

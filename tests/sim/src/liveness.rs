@@ -1,4 +1,4 @@
-//! The leases of the cluster on simulated time, and the nodes' messages about them.
+//! The cluster's leases on simulated time, and the lease messages between nodes.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -8,20 +8,20 @@ use strowger_lease::{BootTime, HeartbeatTracker, VotersHash, limits};
 use crate::agreement::{HEARTBEAT, Message};
 use crate::world::{Event, World};
 
-/// The simulated time `ms` milliseconds after the start, on the clock of leases.
+/// The lease clock's reading at `ms` milliseconds of simulated time.
 pub fn boot_time(ms: u64) -> BootTime {
-    // Stay away from zero, so that durations can be subtracted.
+    // Offset from zero, so that durations can be subtracted.
     BootTime::from_uptime(Duration::from_millis(ms + 1_000_000))
 }
 
-/// A node finds out whether it was declared down (`liveness::silence` of the cluster crate).
+/// A pending check of whether this node was declared down (`liveness::silence` in the cluster crate).
 #[derive(Clone, Copy)]
 pub struct Check {
-    /// The term of the leader that has granted it a lease.
+    /// The term of the leader that granted the lease.
     term: u64,
     /// When a quorum last confirmed that leader.
     confirmed: BootTime,
-    /// The end of that leader's log.
+    /// That leader's last log index.
     end: u64,
 }
 
@@ -33,15 +33,15 @@ impl World {
         life.is_some_and(|life| life.leases.is_valid(now) && !life.pulses.lease_remaining(now).is_zero())
     }
 
-    /// The incarnation of `node` that has surely ended, as `observer` knows.
+    /// The incarnation of `node` that `observer` knows to have ended.
     pub fn surely_over(&self, observer: u64, node: u64) -> Option<u64> {
         let other = self.nodes.get(&node)?;
         let watched = self.is_linked(observer, node);
         match &other.life {
             None if watched && other.is_noticed(self.now()) => Some(other.incarnation),
             Some(_) if watched && !other.frozen => None,
-            // Killed, cut off or frozen: the node does not answer, and only the voters or its lease
-            // tell when it is over.
+            // Killed, partitioned or frozen: the node does not respond, so only the voters or lease expiry can
+            // establish that it is down.
             _ => {
                 let own = self.nodes.get(&observer)?.life.as_ref()?;
                 let is_over = own.leases.has_expired(node, self.boot_time());
@@ -50,7 +50,7 @@ impl World {
         }
     }
 
-    /// A firewall rejects the death watch of a live node, so the nodes that reach it take it for dead.
+    /// A firewall rejects the crash detector's connections to a live node, so its peers wrongly consider it dead.
     pub fn reject(&mut self, node: u64) {
         let Some(life) = self.nodes.get(&node).and_then(|node| node.life.as_ref()) else {
             return;
@@ -62,7 +62,7 @@ impl World {
         }
     }
 
-    /// Withdraws verdicts on nodes that have restarted, or still answer after the hold time.
+    /// Withdraws verdicts on nodes that have restarted, or that still respond after the hold time.
     fn withdraw_verdicts(&mut self) {
         let mut verdicts = std::mem::take(&mut self.wrong_verdicts);
         verdicts.retain(|(observer, node), (incarnation, at)| {
@@ -73,13 +73,13 @@ impl World {
         self.wrong_verdicts = verdicts;
     }
 
-    /// True if some node learns from most voters that the leader is silent.
+    /// True if any node has a majority of reports that the leader is silent.
     pub fn is_leader_reported(&self) -> bool {
         let is_reported = |leader| self.nodes.keys().any(|node| self.is_reported(*node, leader));
         self.agreement.leader.is_some_and(is_reported)
     }
 
-    /// True if `asker` finds `node` silent, and a majority reports it when asked.
+    /// True if `observer` finds `node` silent, and a majority confirms it when polled.
     fn is_reported(&self, asker: u64, node: u64) -> bool {
         let now = self.boot_time();
         let own = self.running_pulses(asker);
@@ -102,8 +102,8 @@ impl World {
         Some(&node.life.as_ref()?.pulses)
     }
 
-    /// Pulses, probes and checks since the last heartbeat. They take no time here; the tests of
-    /// [`HeartbeatTracker`] delay them.
+    /// Runs the peer heartbeats, probes and revalidations due since the last Raft heartbeat. They are instantaneous
+    /// here; the tests of [`HeartbeatTracker`] cover delays.
     pub fn pulse(&mut self) {
         self.withdraw_verdicts();
         let (voters, now) = (self.voters(), self.boot_time());
@@ -149,7 +149,7 @@ impl World {
         }
     }
 
-    /// A node asks the leader for a lease.
+    /// Requests a lease renewal from the leader.
     pub fn renew(&mut self, leader: u64, node: u64, sent: u64) {
         let follows = self.agreement.members.get(&node);
         if follows.is_none_or(|member| member.leader != Some(leader))
@@ -180,8 +180,8 @@ impl World {
         self.after(travel, Event::Agreement(node, message));
     }
 
-    /// A new leader asks the voters that follow it when they last confirmed another leader, until a
-    /// majority has answered (`liveness::succession` of the cluster crate).
+    /// A new leader polls the voters in its term for when they last confirmed another leader, until a majority has
+    /// responded (`liveness::succession` in the cluster crate).
     pub fn ask_voters(&mut self, leader: u64, linked: &[u64]) {
         let (now, term) = (self.boot_time(), self.agreement.term);
         let life = self.nodes.get(&leader).and_then(|node| node.life.as_ref());
@@ -210,7 +210,7 @@ impl World {
     }
 }
 
-/// For the time between two heartbeats, no pulse has come from `node`.
+/// Records that no peer heartbeat arrived from `node` during one Raft heartbeat interval.
 fn miss(own: &HeartbeatTracker, node: u64, machine_answers: bool, now: BootTime) {
     let turns = Duration::from_millis(HEARTBEAT).as_millis() / limits::PULSE.as_millis();
     for _ in 0..turns {

@@ -1,13 +1,12 @@
-//! `strowger-sim`: runs seeds, and reports which of them break a property.
+//! `strowger-sim`: runs seeds and reports those that violate a property.
 //!
-//! `strowger-sim --seeds 1000 [--from 1]` runs many, on all processors. `--seed N` runs one and
-//! prints its trace if a property breaks; with `--trace`, always. `--hours H` makes it the long
-//! run, and `--customers` an hour in which agents call customers for campaigns as well. `--channels`
-//! gives every seed conversations, predictive pacing and erasures. `--first` stops at the first seed
-//! that breaks a property.
+//! `strowger-sim --seeds 1000 [--from 1]` runs many seeds on all cores. `--seed N` runs one and prints its trace on a
+//! violation, or always with `--trace`. `--hours H` selects the long run, and `--customers` a one-hour run that
+//! includes campaign calls. `--channels` adds conversations, predictive pacing and erasures to every seed. `--first`
+//! stops at the first failing seed.
 //!
-//! `--record FOLDER --seeds N` writes what the core decides on the golden log of its tests and on
-//! the logs of seeds; `--compare FOLDER` holds today's core against that.
+//! `--record DIR --seeds N` records the state machine's decisions for its golden log and for each seed's log;
+//! `--compare DIR` checks the current build against that recording.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -17,7 +16,7 @@ use std::time::Instant;
 
 use strowger_sim::{Outcome, Plan, decisions, run};
 
-/// The options of the command line.
+/// Command-line options.
 #[derive(Clone, Default)]
 struct Wanted {
     seeds: u64,
@@ -172,7 +171,7 @@ fn many(wanted: &Wanted) -> bool {
     broken.is_empty()
 }
 
-/// Does `work` for each of `all`, on every processor.
+/// Runs `work` on each item, using all cores.
 fn on_all_processors<T: Sync>(all: &[T], work: impl Fn(&T) + Sync) {
     let next = AtomicU64::new(0);
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
@@ -191,7 +190,7 @@ fn on_all_processors<T: Sync>(all: &[T], work: impl Fn(&T) + Sync) {
     });
 }
 
-/// Writes the decisions on the golden log and on the logs of seeds into `folder`.
+/// Records the decisions for the golden log and for each seed's log in `dir`.
 fn record(wanted: &Wanted, folder: &Path) -> std::io::Result<()> {
     std::fs::create_dir_all(folder)?;
     let golden = decisions::record(&decisions::golden_log());
@@ -211,7 +210,7 @@ fn record(wanted: &Wanted, folder: &Path) -> std::io::Result<()> {
     failed.map_or(Ok(()), Err)
 }
 
-/// Holds today's core against the records in `folder`; true when nothing differs.
+/// Checks the current state machine against the recordings in `dir`. Returns true if all match.
 fn compare(folder: &Path) -> std::io::Result<bool> {
     let files = std::fs::read_dir(folder)?.map(|file| file.map(|file| file.path()));
     let mut files = files.collect::<std::io::Result<Vec<_>>>()?;

@@ -1,6 +1,5 @@
-//! One node: a disk that stays, and incarnations that come and go. An incarnation runs the
-//! exchange's own state machine, actors, cluster duties and wake dispatcher. Messages of the
-//! simulated world replace the sockets of the daemon.
+//! A node: a persistent disk and a series of process incarnations. Each runs the real state machine, actors, cluster
+//! jobs and wake dispatcher. Simulated messages replace the daemon's sockets.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -36,42 +35,42 @@ use crate::liveness::{Check, boot_time};
 use crate::world::{Event, Sim, World};
 use crate::{channels, customers, erasure, operators, site};
 
-/// As in the cluster crate: after this time the outcome of an attempt counts as unknown.
+/// After this time an attempt's outcome is unknown, as in the cluster crate.
 const ATTEMPT_MAX: Duration = Duration::from_secs(2);
-/// As in the cluster crate: the pause between two attempts.
+/// Delay between attempts, as in the cluster crate.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
-/// How soon the other nodes notice that a process is gone, in ms.
+/// Time for the other nodes to detect a process exit, in ms.
 const NOTICED: u64 = 20;
-/// How often addresses and orphaned legs are checked without a wake-up.
+/// Interval at which addresses and orphaned legs are reconciled without a wake-up.
 const SETTLE: Duration = Duration::from_secs(1);
-/// Calls a node of the simulator admits at most.
+/// Call limit per simulated node.
 const CALLS_MAX: usize = 500;
 
 /// A node.
 pub struct Node {
     /// Rows, and the last entry applied.
     pub disk: Disk,
-    /// Number of its last incarnation.
+    /// The latest incarnation number.
     pub incarnation: u64,
     /// The highest feature level that its build supports.
     pub level: u32,
-    /// The present incarnation.
+    /// The running process, if any.
     pub life: Option<Life>,
-    /// Its process is stopped.
+    /// The process is suspended.
     pub frozen: bool,
-    /// Events that wait until it goes on.
+    /// Events deferred until the process resumes.
     pub held: Vec<Event>,
-    /// The difference of its clock from the true time, in ms.
+    /// The system clock's offset from true time, in ms.
     pub clock_offset_ms: i64,
-    /// Until then its disk is slow.
+    /// The disk is slow until this time.
     pub slow_until: u64,
     died_at: u64,
-    /// Its host is silent too: nothing tells the other nodes that the process is gone.
+    /// The host is down too, so the other nodes get no notification of the exit.
     pub silent: bool,
 }
 
 impl Node {
-    /// A node that was not started yet.
+    /// A node that has not been started yet.
     pub fn new(level: u32) -> Self {
         Self {
             disk: Disk::default(),
@@ -87,68 +86,63 @@ impl Node {
         }
     }
 
-    /// True once other nodes have noticed the death of its process.
+    /// True once the other nodes have detected the crash.
     pub fn is_noticed(&self, now: u64) -> bool {
         !self.silent && now >= self.died_at + NOTICED
     }
 }
 
-/// One incarnation of a node.
+/// The in-memory state of one node incarnation.
 pub struct Life {
-    /// Its number.
     pub incarnation: u64,
-    /// Its view of cluster time.
+    /// This process's view of cluster time.
     pub clock: ClusterClock,
-    /// The exchange's state machine.
+    /// The real state machine.
     pub machine: ExchangeMachine,
-    /// The state, as its readers share it.
+    /// The state shared with readers.
     pub state: SharedState,
-    /// Leases, the cluster's own code.
+    /// Leader-granted leases, using the cluster's real code.
     pub leases: Leases,
-    /// The short leases from the voters, likewise.
+    /// The short leases from the voters, also using the real code.
     pub pulses: HeartbeatTracker,
-    /// A check that waits for the log.
+    /// A revalidation that waits for the log to be applied.
     pub check: Option<Check>,
     /// Call actors.
     pub call_registry: Option<CallRegistry>,
     /// All actors.
     pub actors: Option<Arc<ActorHost>>,
-    /// Admission.
+    /// Admission control.
     pub limiter: CallLimiter,
     /// Proposes commands.
     pub commands: CommandClient,
-    /// Service addresses bound.
+    /// Bound service addresses.
     pub bound: BTreeSet<IpAddr>,
-    /// Legs.
     pub legs: BTreeMap<LegId, Entry>,
-    /// Orphaned legs whose far ends were told.
+    /// Orphaned legs whose far ends have been sent a BYE or CANCEL.
     pub told: BTreeSet<LegId>,
-    /// Orphaned legs whose far ends have answered.
+    /// Orphaned legs whose far ends have responded.
     pub released: BTreeSet<LegId>,
     /// INVITEs whose calls are being committed, by far end.
     pub admitting: BTreeSet<u64>,
-    /// Refused INVITEs: if one is repeated, it gets the same answer again.
+    /// Rejected INVITEs. A retransmission gets the same response.
     pub refused: BTreeMap<u64, Refusal>,
     waits: BTreeMap<u64, oneshot::Sender<Answer>>,
     tokens: u64,
-    /// The number of its last request.
+    /// The sequence number of the last request.
     pub sequence: u64,
     tasks: Vec<AbortHandle>,
 }
 
-/// An incarnation of a node, as its tasks see it.
+/// A task's handle to its node incarnation.
 #[derive(Clone)]
 pub struct Lived {
-    /// The world.
     pub sim: Sim,
-    /// The node.
     pub node: u64,
-    /// The incarnation.
     pub life: u64,
 }
 
 impl Lived {
-    /// Changes this incarnation, unless it is over.
+    /// Runs `action` on this incarnation's process, unless it has ended.
     pub fn with<T>(&self, act: impl FnOnce(&mut Life) -> T) -> Option<T> {
         self.sim.world().life(self.node, self.life).map(act)
     }
@@ -161,13 +155,13 @@ impl Lived {
 }
 
 impl World {
-    /// An incarnation, while it lasts.
+    /// The process of an incarnation, if it is still alive.
     pub fn life(&mut self, node: u64, life: u64) -> Option<&mut Life> {
         let own = self.nodes.get_mut(&node)?.life.as_mut()?;
         (own.incarnation == life).then_some(own)
     }
 
-    /// Reports the outcome of an attempt to propose.
+    /// Delivers the result of a proposal attempt.
     pub fn attempt_over(&mut self, origin: Origin, answer: Answer) {
         if let Some(life) = self.life(origin.node, origin.life)
             && let Some(tell) = life.waits.remove(&origin.token)
@@ -177,8 +171,7 @@ impl World {
         }
     }
 
-    /// A process dies without sending anything. With `power`, rows that were not synced are lost as
-    /// well.
+    /// Kills a process without notifying its peers. With `is_power_loss`, unsynced rows are lost too.
     pub fn kill(&mut self, number: u64, power: bool, silent: bool) {
         let now = self.now();
         let unsynced = self.nodes.get(&number).map_or(0, |node| node.disk.unsynced());
@@ -198,7 +191,7 @@ impl World {
         if let Some(host) = &life.actors {
             host.kill_all();
         }
-        // Messages that it received last may be lost with it.
+        // The last messages it received may be lost with it.
         for far in life.legs.values().filter_map(|entry| entry.far) {
             if let Some(far) = self.fars.get_mut(&far).filter(|far| !far.is_live()) {
                 far.unheard = true;
@@ -213,7 +206,7 @@ impl World {
         self.note(&format!("node {number} dies, rows lost of {lost} entries"));
     }
 
-    /// A process stops for a while.
+    /// Suspends a process for `ms` milliseconds.
     pub fn freeze(&mut self, number: u64, ms: u64) {
         if let Some(node) = self.nodes.get_mut(&number)
             && node.life.is_some()
@@ -225,7 +218,7 @@ impl World {
         }
     }
 
-    /// The process goes on: all events that waited for it arrive at once.
+    /// Resumes a process, and delivers all its deferred events immediately.
     pub fn thaw(&mut self, number: u64) {
         let Some(node) = self.nodes.get_mut(&number) else {
             return;
@@ -241,14 +234,13 @@ impl World {
     }
 }
 
-/// The refusal of an INVITE.
 pub struct Refusal {
     pub status: u16,
     /// Set once the far end has acknowledged it.
     pub known: Arc<AtomicBool>,
 }
 
-/// The path of an incarnation's commands to Raft.
+/// Submits an incarnation's commands to the simulated Raft.
 struct Door(Lived);
 
 impl Door {
@@ -318,7 +310,7 @@ impl Proposer for Door {
     }
 }
 
-/// The place of one incarnation in the cluster.
+/// One incarnation's view of cluster membership.
 struct Member(Lived);
 
 impl Membership for Member {
@@ -391,7 +383,7 @@ pub async fn start(sim: &Sim, number: u64) {
         let mut machine = machine.for_node(NodeId(number));
         machine.restore(&node.disk);
         let leases = Leases::new(lease);
-        // Confirmations by an earlier incarnation are unknown.
+        // Confirmations given by an earlier incarnation are unknown.
         leases.set_uncertain_until(boot_time(now));
         let commands = CommandClient::new(Arc::new(Door(lived.clone()))).gated_by(state.clone());
         let context = CallContext {
@@ -487,7 +479,7 @@ pub async fn start(sim: &Sim, number: u64) {
     });
 }
 
-/// The cluster duties, as the daemon carries them out without events.
+/// Runs the cluster jobs by polling, as the daemon does in the absence of events.
 async fn keep(cluster_duties: ClusterJobs) {
     loop {
         cluster_duties.announce_up().await;
@@ -497,7 +489,7 @@ async fn keep(cluster_duties: ClusterJobs) {
     }
 }
 
-/// Keeps the bound addresses equal to the held ones, and ends orphaned legs.
+/// Keeps the bound addresses in sync with the owned ones, and terminates orphaned legs.
 async fn settle(lived: Lived, wakes: WakeHub) {
     let mut changed = wakes.cluster();
     loop {
@@ -517,7 +509,7 @@ async fn settle(lived: Lived, wakes: WakeHub) {
     }
 }
 
-/// Reports orphaned legs whose far ends have answered.
+/// Reports orphaned legs whose far ends have responded.
 async fn release(lived: Lived) {
     loop {
         tokio::time::sleep(Duration::from_millis(50)).await;
@@ -530,7 +522,7 @@ async fn release(lived: Lived) {
             return;
         };
         if !legs.is_empty() {
-            // It is tried again until the rows are gone.
+            // Retried until the rows are deleted.
             let _ = commands.propose(&Command::Released { legs }, Duration::from_secs(1)).await;
         }
     }
@@ -566,9 +558,8 @@ impl World {
                 self.note(&format!("node {number} takes {address}"));
             }
             let answers = self.route.get(address).copied();
-            // Rows may be old: a holder with a lease hears the newcomer and repeats its own
-            // announcement; one without a lease gives the address up (`telephony::interface` of the
-            // daemon).
+            // The rows may be stale: a holder with a lease sees the conflicting announcement and re-announces the
+            // address, while one without a lease releases it (`telephony::interface` in the daemon).
             let stays = answers.is_some_and(|other| {
                 self.has_bound(other, *address) && !self.is_frozen(other) && self.has_lease(other)
             });
@@ -578,7 +569,7 @@ impl World {
         }
     }
 
-    /// True if this incarnation has bound the address.
+    /// True if the node's current process has bound the address.
     pub fn has_bound(&self, node: u64, address: IpAddr) -> bool {
         let life = self.nodes.get(&node).and_then(|node| node.life.as_ref());
         life.is_some_and(|life| life.bound.contains(&address))

@@ -1,5 +1,5 @@
-//! Operators and agents: they sign in or out, pause, get ready again, drain a node or change
-//! the site, at any node.
+//! Operator and agent actions, submitted at any node: sign-in and sign-out, pause and ready, node drains and site
+//! changes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,13 +14,12 @@ use crate::customers;
 use crate::site;
 use crate::world::{Event, Sim, World};
 
-/// Longest pause between two actions, ms.
+/// Maximum interval between actions, in ms.
 const EVERY: u64 = 4_000;
-/// How long they wait for the outcome.
 pub const WAIT: Duration = Duration::from_secs(3);
 
 impl World {
-    /// Any running node, whose commands are used.
+    /// A random live node and its incarnation.
     pub fn any_node(&mut self) -> Option<(u64, u64)> {
         let alive: Vec<(u64, u64)> =
             self.nodes.iter().filter_map(|(n, node)| Some((*n, node.life.as_ref()?.incarnation))).collect();
@@ -45,7 +44,7 @@ impl Sim {
     }
 }
 
-/// One action, and later another one.
+/// Performs one action and schedules the next.
 pub fn operate(sim: &Sim) {
     {
         let mut world = sim.world();
@@ -58,7 +57,7 @@ pub fn operate(sim: &Sim) {
     });
 }
 
-/// An action as a command.
+/// Wraps an action in a command.
 pub fn act(action: Action) -> Option<Command> {
     Some(Command::Act { id: String::new(), tenant: site::tenant(), action })
 }
@@ -85,7 +84,7 @@ fn choose(world: &mut World, state: &State) -> Option<Command> {
         return act(Action::SignIn { agent: agent.id, extension: None });
     }
     if world.calm {
-        // No node stays drained for ever.
+        // Undrain any node that is still draining.
         let draining = state.nodes.values().find(|node| node.draining);
         let node = draining.map(|node| node.id)?;
         return act(Action::Drain { node, on: false });
@@ -133,7 +132,7 @@ fn choose(world: &mut World, state: &State) -> Option<Command> {
             let node = draining.map_or(node, |node| node.id);
             act(Action::Drain { node, on })
         }
-        // The campaign checks take every trunk leg for a customer.
+        // The campaign checks treat every trunk leg as a call to a customer.
         46..=54 if state.has_level(3) && world.plan.customers == 0 => crate::follow_me::change(world),
         55..=64 if state.has_level(3) && world.plan.customers == 0 => crate::call_control::command(world, state),
         42..=44 => change_site(world, state),
@@ -149,7 +148,7 @@ fn choose(world: &mut World, state: &State) -> Option<Command> {
     }
 }
 
-/// Puts the next version of the site in force.
+/// Applies the next version of the site.
 pub fn change_site(world: &World, state: &State) -> Option<Command> {
     let active = state.sites.get(&site::tenant())?;
     let version = active.version;
@@ -167,7 +166,7 @@ pub fn change_site(world: &World, state: &State) -> Option<Command> {
     })
 }
 
-/// Applies the site at the start, and takes its customers in.
+/// Applies the initial site and imports its customers.
 pub async fn establish(sim: Sim) {
     loop {
         let first = {

@@ -1,5 +1,5 @@
-//! The far ends: callers, agents, lines, and customers behind the trunk. They belong to no node
-//! and survive all of them. Their behaviour depends only on random draws.
+//! The far ends: callers, agents, extensions, and customers behind the trunk. They belong to no node and survive all
+//! node failures. Their behaviour depends only on random draws.
 
 use std::net::IpAddr;
 
@@ -21,19 +21,19 @@ pub enum FromPhone {
     Cancel,
     /// ACK of our 200.
     Ack,
-    /// ACK of a final refusal.
+    /// ACK of a final error response.
     AckRefusal,
     /// 180 Ringing.
     Ringing,
     /// 200 OK.
     Answer,
-    /// A final refusal, or the answer to a cancelled INVITE.
+    /// A final error response, including the response to a cancelled INVITE.
     Final(u16),
     /// BYE.
     Bye,
-    /// A re-INVITE: hold, or end of hold.
+    /// A re-INVITE for hold or resume.
     Change(bool),
-    /// A key press.
+    /// A DTMF digit.
     Key(DtmfDigit),
     /// A re-INVITE that only refreshes the session.
     Refresh,
@@ -44,14 +44,13 @@ pub enum FromPhone {
 }
 
 impl FromPhone {
-    /// True for messages that show that this end is over.
+    /// True for messages that show that the far end has ended the call.
     pub fn is_end(&self) -> bool {
         matches!(self, Self::Cancel | Self::AckRefusal | Self::Final(_) | Self::Bye | Self::Done | Self::Gone)
     }
 
-    /// True for messages that a phone repeats by itself: its requests until they are answered, and
-    /// its final answer to an INVITE until the ACK (RFC 3261 §13.3.1.4, §17.2.1). It repeats no
-    /// other response by itself.
+    /// True for messages that a phone retransmits: requests until they get a response, and its final response to an
+    /// INVITE until the ACK (RFC 3261 §13.3.1.4, §17.2.1). It retransmits no other response unprompted.
     fn is_repeated(&self) -> bool {
         matches!(
             self,
@@ -60,43 +59,41 @@ impl FromPhone {
     }
 }
 
-/// A planned action of a phone or its user.
+/// A scheduled action of a phone or its user.
 #[derive(Clone, Debug)]
 pub enum Habit {
-    /// The phone begins to ring.
+    /// The phone starts ringing.
     Ring,
     /// The user answers.
     Answer,
-    /// It refuses.
+    /// The phone rejects the call with this status.
     Refuse(u16),
-    /// It has rung long enough.
+    /// The phone's ring timeout expires.
     StopRinging,
     /// The user hangs up.
     HangUp,
-    /// The user presses hold.
+    /// The user holds or resumes the call.
     Hold(bool),
-    /// The user presses a key.
+    /// The user sends a DTMF digit.
     Key(char),
     /// The phone refreshes its session.
     Refresh,
 }
 
-/// How far a far end has come.
+/// A far end's call state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Progress {
     /// A caller has sent an INVITE, or a called phone has received one.
     Calling,
-    /// It rings.
     Ringing,
-    /// It has answered, and waits for the ACK.
+    /// Answered, waiting for the ACK.
     Answered,
-    /// Up.
+    /// Established.
     Up,
-    /// Over.
     Over,
 }
 
-/// One far end of one leg.
+/// The far end of one leg.
 #[derive(Clone, Debug)]
 pub struct Far {
     /// The phone's name.
@@ -105,42 +102,41 @@ pub struct Far {
     pub incoming: bool,
     /// The service address that it uses.
     pub address: IpAddr,
-    /// Its leg, once the exchange has named it.
+    /// Its leg, once the PBX has assigned one.
     pub leg: Option<LegId>,
-    /// The highest epoch in messages to it. Requests of earlier epochs are refused.
+    /// The highest epoch received. Requests from earlier epochs are rejected.
     pub epoch: u32,
-    /// Epoch of the INVITE it got.
+    /// The epoch of the INVITE it received.
     invited_under: u32,
-    /// How far it has come.
     pub progress: Progress,
-    /// When it began, ms.
+    /// Start time, in ms.
     pub began: u64,
-    /// When it was over, ms.
+    /// End time, in ms.
     pub over_at: u64,
-    /// As far as it knows, its end has not reached the exchange.
+    /// As far as it knows, its hangup has not reached the PBX.
     pub unheard: bool,
-    /// The incarnation of a node that has learnt that this far end is over.
+    /// The node and incarnation that received its hangup.
     pub heard_by: Option<(u64, u64)>,
-    /// The caller cancelled before there was a leg.
+    /// The caller cancelled before the leg was created.
     pub withdrawn: bool,
     /// Number dialled.
     pub to: String,
-    /// No phone is there.
+    /// The phone is unreachable and never responds.
     silent: bool,
     tried: bool,
-    /// The caller hung up before any response: CANCEL waits for the first one.
+    /// The caller hung up before any response, so the CANCEL waits for the first one.
     leaving: bool,
     taken_back: bool,
     parted: bool,
-    /// The exchange has acknowledged the refusal.
+    /// The PBX has acknowledged the error response.
     refusal_acked: bool,
     agreed: bool,
     refreshed: bool,
 }
 
-/// Interval at which a phone refreshes its session, in ms.
+/// A phone's session refresh interval, in ms.
 const REFRESH: u64 = 60_000;
-/// Phones stop ringing by themselves after this, ms.
+/// A phone's own ring timeout, in ms.
 pub const RINGS_MAX: u64 = 60_000;
 
 impl Far {
@@ -149,7 +145,7 @@ impl Far {
         self.incoming || self.is_live() || self.over_at > 0
     }
 
-    /// True until it is over.
+    /// True until the call has ended.
     pub fn is_live(&self) -> bool {
         self.progress != Progress::Over
     }
@@ -158,7 +154,7 @@ impl Far {
 /// A phone that can be called.
 #[derive(Clone, Debug, Default)]
 pub struct Phone {
-    /// The latest far ends of this phone, which may be live.
+    /// This phone's most recent far ends, which may still be live.
     pub fars: Vec<u64>,
 }
 
@@ -192,7 +188,7 @@ impl World {
         self.last_far
     }
 
-    /// One call, and later another one.
+    /// Places one call and schedules the next.
     pub fn somebody_calls(&mut self) {
         if self.calm {
             return;
@@ -261,13 +257,13 @@ impl World {
         }
     }
 
-    /// The far end that takes an INVITE with this leg and epoch for a retransmission.
+    /// The far end for which an INVITE with this leg and epoch is a retransmission.
     pub fn invited_callee(&self, leg: LegId, epoch: u32) -> Option<u64> {
         let number = *self.far_of.get(&leg)?;
         (self.fars.get(&number)?.invited_under == epoch).then_some(number)
     }
 
-    /// The far end of a leg that is to ring; `None` if no phone has that address.
+    /// Creates the far end of an outgoing leg; `None` if no phone has that address.
     pub fn new_callee(&mut self, uri: &str, address: IpAddr, (leg, epoch): (LegId, u32)) -> Option<u64> {
         // There is a phone for each number behind the trunk.
         let (name, host) = uri.strip_prefix("sip:")?.rsplit_once('@').unwrap_or(("", ""));
@@ -275,15 +271,15 @@ impl World {
         let far = self.add_far(&phone, false, address, "");
         if let Some(far) = self.fars.get_mut(&far) {
             (far.leg, far.invited_under, far.epoch) = (Some(leg), epoch, epoch);
-            // The phone knows of it only after the INVITE has arrived.
+            // The far end is not live until the INVITE arrives.
             far.progress = Progress::Over;
         }
         self.far_of.insert(leg, far);
         Some(far)
     }
 
-    /// A phone sends a message, and repeats it until it is answered. `attempt` counts the
-    /// repetitions so far.
+    /// Sends a message from a phone, and retransmits it until it gets a response. `attempt` counts the retransmissions
+    /// so far.
     pub fn send(&mut self, number: u64, message: FromPhone, attempt: u32) {
         let Some(far) = self.fars.get(&number) else {
             return;
@@ -318,11 +314,11 @@ impl World {
         self.after(travel, Event::Arrive(number, message));
     }
 
-    /// A message was not answered for 32 s.
+    /// Handles a transaction that got no response within 32 s.
     fn given_up(&mut self, number: u64, message: &FromPhone) {
         self.note(&format!("far end {number} gives {message:?} up"));
         if let Some(far) = self.fars.get_mut(&number) {
-            // If only a refresh was not answered, the phone goes on and asks again later.
+            // After an unanswered refresh, the phone stays in the call and retries later.
             far.unheard |= !matches!(message, FromPhone::Refresh);
         }
         if matches!(message, FromPhone::Answer | FromPhone::Invite) {
@@ -341,7 +337,7 @@ impl World {
         }
     }
 
-    /// A message arrives at a phone.
+    /// Handles a message at a phone.
     pub fn reach_phone(&mut self, number: u64, message: FromExchange) {
         let Some(far) = self.fars.get_mut(&number) else {
             return;
@@ -378,7 +374,7 @@ impl World {
                     }
                     Progress::Answered | Progress::Up => {}
                     Progress::Over => {
-                        // The caller has hung up: end the call that was answered.
+                        // The caller has already hung up, so end the answered call.
                         self.send(number, FromPhone::Ack, 0);
                         return self.send(number, FromPhone::Bye, 0);
                     }
@@ -419,7 +415,7 @@ impl World {
             },
             FromExchange::Bye(epoch) => {
                 if epoch < far.epoch {
-                    // An older CSeq: the answer is 500, and nothing changes.
+                    // A stale CSeq gets a 500 and changes nothing.
                     return;
                 }
                 if epoch != u32::MAX {
@@ -436,7 +432,7 @@ impl World {
             FromExchange::Refreshed => far.refreshed = true,
             FromExchange::Done => {
                 far.parted = true;
-                // The node that answers may have died since, and this end's message with it.
+                // The responding node may have crashed since, losing the BYE.
                 let taken_in_by = far.heard_by;
                 let lives = taken_in_by.is_none_or(|(node, life)| self.life(node, life).is_some());
                 if let Some(far) = self.fars.get_mut(&number) {
@@ -447,7 +443,7 @@ impl World {
             FromExchange::Gone => {
                 (far.taken_back, far.parted, far.refreshed) = (true, true, true);
                 if far.progress == Progress::Up {
-                    // A change or refresh of the session found no leg: the call is over.
+                    // A re-INVITE found no leg, so the call has ended.
                     far.agreed = true;
                     self.over(number);
                 }
@@ -458,7 +454,7 @@ impl World {
         }
     }
 
-    /// The exchange has the INVITE. A caller who has hung up meanwhile cancels it now.
+    /// Handles a provisional response. A caller who has already hung up sends the CANCEL now.
     fn may_take_back(&mut self, number: u64) {
         if let Some(far) = self.fars.get_mut(&number) {
             far.tried = true;
@@ -468,7 +464,7 @@ impl World {
         }
     }
 
-    /// An INVITE has arrived at a phone.
+    /// Handles a new INVITE at a phone.
     fn rung(&mut self, number: u64) {
         let now = self.now();
         let Some(far) = self.fars.get_mut(&number) else {
@@ -496,7 +492,7 @@ impl World {
         let agent = name.contains("agent");
         let draw = if self.calm { 0 } else { self.chance.within(0, 99) };
         if draw >= 97 || name.ends_with(site::DEAD) {
-            // No phone is there, and nothing answers.
+            // The phone is unreachable and never responds.
             if let Some(far) = self.fars.get_mut(&number) {
                 (far.silent, far.progress, far.over_at) = (true, Progress::Over, now.max(1));
             }
@@ -517,7 +513,7 @@ impl World {
         self.after(at, Event::Habit(number, habit));
     }
 
-    /// A called phone talks.
+    /// Schedules a called phone's actions once its call is established.
     fn picked_up(&mut self, number: u64) {
         self.may_confirm(number);
         self.after(REFRESH, Event::Habit(number, Habit::Refresh));
@@ -528,7 +524,7 @@ impl World {
             // Long enough for a failover and the grace period.
             self.chance.within(30_000, 40_000)
         } else {
-            // An agent who calls for a campaign stays until the customer has answered.
+            // An agent on a campaign call stays until the customer has answered.
             let least = if self.plan.customers > 0 { 2_000 } else { 20 };
             self.chance.span(least, 40_000)
         };
@@ -536,11 +532,11 @@ impl World {
         self.may_hold(number);
     }
 
-    /// A planned action is due.
+    /// Performs a scheduled action.
     pub fn habit(&mut self, number: u64, habit: Habit) {
         /// Numbers that may end in voicemail or the echo test.
         const UNQUEUED: [&str; 3] = [crate::voicemail::NUMBER, "4004", "*43"];
-        // A caller who still waits when the faults have ended goes on waiting for an agent.
+        // Once the faults have stopped, queued callers wait for an agent instead of abandoning.
         let is_patient = self.calm;
         let Some(far) = self.fars.get_mut(&number) else {
             return;

@@ -1,21 +1,21 @@
-//! The parameters of one run: all follow from the seed.
+//! The parameters of a run, all derived from the seed.
 
 use strowger_model::ports::FEATURE_LEVEL;
 
 use crate::chance::Chance;
 
-/// One run.
+/// The parameters of one run.
 #[derive(Clone, Debug)]
 pub struct Plan {
     /// The seed of all random draws.
     pub seed: u64,
-    /// Nodes.
+    /// Cluster size.
     pub nodes: u64,
-    /// How long there are new callers and faults, in ms.
+    /// Duration of the phase with new callers and faults, in ms.
     pub busy_ms: u64,
-    /// Longest pause between two callers, ms.
+    /// Maximum interval between calls, in ms.
     pub call_every_ms: u64,
-    /// Longest pause between two faults, ms.
+    /// Maximum interval between faults, in ms.
     pub fault_every_ms: u64,
     /// If set: a node is killed at this fixed interval, in ms, and there are no other faults.
     pub kill_every_ms: Option<u64>,
@@ -27,21 +27,21 @@ pub struct Plan {
     pub loses_dialogs: bool,
     /// Operators mostly originate calls.
     pub originates: bool,
-    /// How many of a thousand messages between phones and exchange are lost at the first attempt.
+    /// Packet loss between the phones and the PBX, per mille.
     pub lost: u64,
-    /// Log entries that are kept. A node that is further behind gets a snapshot.
+    /// Log entries retained. A node that is further behind gets a snapshot.
     pub log_kept: u64,
-    /// Agents of the site.
+    /// Number of agents.
     pub agents: u64,
-    /// Customers whom the company knows, who have cases and are called for campaigns. 0 = none of that happens.
+    /// Number of known customers, who have cases and get campaign calls. 0 disables the CRM workload.
     pub customers: u64,
-    /// Longest pause between two things that agents do about customers, ms.
+    /// Maximum interval between agents' CRM actions, in ms.
     pub work_every_ms: u64,
     /// The customers also use digital channels, are dialled predictively, and are erased.
     pub channels: bool,
     /// The feature level at which the nodes start. Below the current one, the run has a rolling upgrade.
     pub first_level: u32,
-    /// When it begins, ms since 1970.
+    /// Start time, in ms since 1970.
     pub start_ms: u64,
     /// Keep every line of the trace.
     pub whole_trace: bool,
@@ -50,7 +50,7 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// The short run of a seed: some two minutes with faults, then without. Every eighth seed has channels.
+    /// A seed's short run: about two minutes of faults, then recovery. Every eighth seed has channels.
     pub fn short(seed: u64) -> Self {
         if seed.is_multiple_of(8) { Self::with_channels(seed) } else { Self::voice(seed) }
     }
@@ -97,21 +97,21 @@ impl Plan {
             whole_trace: false,
             whole_log: false,
         };
-        // Draws of its own, so that all other seeds give the runs that they always gave.
+        // A separate stream, so that these draws do not affect the runs of other seeds.
         let mut chance = Chance::new(seed ^ 0xCA11);
         if !chance.once_in(120) {
             return plan;
         }
         Self {
             customers: chance.within(20, 60),
-            // Agents call for campaigns only while nobody waits.
+            // Agents make campaign calls only while no caller is waiting.
             agents: plan.agents.max(8),
             call_every_ms: 4_000,
             ..plan
         }
     }
 
-    /// An hour in which agents call customers for campaigns and open cases, with a kill every minute.
+    /// One hour of campaign calls and cases, with a node kill every minute.
     pub fn with_customers(seed: u64) -> Self {
         let voice = Self::voice(seed);
         Self {
@@ -128,7 +128,7 @@ impl Plan {
         }
     }
 
-    /// The long run: this many hours with a kill every five minutes.
+    /// The long run: `hours` hours with a node kill every five minutes.
     pub fn long(seed: u64, hours: u64) -> Self {
         Self {
             busy_ms: hours * 3_600_000,

@@ -1,7 +1,7 @@
-//! Properties of calls in which two parties talk: a talk goes on with the same agent until one
-//! of the two hangs up or transfers, and no node loses its calls while it may still act.
+//! Invariants of connected calls: a call stays with the same agent until either party hangs up or transfers, and no
+//! node loses its calls while it still holds its lease.
 //!
-//! They are checked when an entry is applied for the first time, on any node.
+//! They are checked when an entry is first applied on any node.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use strowger_state::State;
 use crate::phones::Progress;
 use crate::world::World;
 
-/// Calls in which two parties talk, and what has happened to them.
+/// The connected calls, and the commands that may legitimately end them.
 #[derive(Debug, Default)]
 pub struct Talks {
     /// The caller's leg and the far leg of each call.
@@ -26,7 +26,7 @@ pub struct Talks {
 }
 
 impl World {
-    /// A command of an entry has been applied.
+    /// Tracks an applied command that hangs up or transfers a call.
     pub fn note_command(&mut self, command: &Command) {
         let Command::Act { action, .. } = command else {
             return;
@@ -38,8 +38,8 @@ impl World {
         }
     }
 
-    /// A leader regards the lease of `node` as ended: then it must really have ended. The opinion
-    /// of a deposed leader does not matter, since nothing it proposes is committed.
+    /// Checks that a lease which the leader considers expired really has expired. A deposed leader's view does not
+    /// matter, since nothing it proposes is committed.
     pub fn check_over(&mut self, leader: u64, node: u64) {
         if self.agreement.leader == Some(leader) && self.has_lease(node) {
             let why = format!("node {leader} takes node {node} for dead while it may act");
@@ -47,7 +47,7 @@ impl World {
         }
     }
 
-    /// Checks the talks that an entry has changed.
+    /// Checks the connected calls that an entry has changed.
     pub fn check_talks(&mut self, index: u64, state: &State) {
         let before = std::mem::take(&mut self.checks.talks.bridged);
         let transferred = std::mem::take(&mut self.checks.talks.transferred);
@@ -85,7 +85,7 @@ impl World {
         talks.hung_up.retain(|call| state.calls.contains_key(call));
     }
 
-    /// True while the far end of a leg talks and has not hung up.
+    /// True while a leg's far end is in an established call.
     fn is_talking(&self, leg: LegId) -> bool {
         let mut fars = self.fars.values();
         fars.any(|far| far.leg == Some(leg) && far.progress == Progress::Up)

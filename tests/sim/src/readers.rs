@@ -1,5 +1,5 @@
-//! Readers of the events, which change from node to node with a cursor. No event is ever
-//! missing or doubled for them, and all nodes send the same.
+//! Event stream readers that switch between nodes with a cursor. They never miss an event or see a duplicate, and all
+//! nodes serve the same events.
 
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -12,22 +12,21 @@ use crate::disk::Disk;
 use crate::world::World;
 
 const READERS: u64 = 2;
-/// In how many of a thousand reads a reader changes to another node.
+/// Probability per mille that a reader switches nodes before a read.
 const WANDERS: u64 = 150;
-/// Events read at once.
+/// Events per read.
 const PAGE: usize = 1_024;
 
-/// One reader.
 #[derive(Debug)]
 struct Reader {
-    /// A generator of its own, so that the readers do not influence the rest of the run.
+    /// A separate RNG, so that the readers do not affect the rest of the run.
     chance: Chance,
     node: u64,
     /// The key of each event and a hash of its contents.
     seen: Vec<(Vec<u8>, u64)>,
 }
 
-/// All of them.
+/// All readers of a run.
 #[derive(Debug)]
 pub struct Readers {
     all: Vec<Reader>,
@@ -36,7 +35,7 @@ pub struct Readers {
 }
 
 impl Readers {
-    /// The readers of the run of this seed.
+    /// Creates the readers for this seed.
     pub fn new(seed: u64) -> Self {
         let reader = |n| Reader { chance: Chance::new(seed ^ (0xE7E7 + n)), node: 1, seen: Vec::new() };
         Self { all: (0..READERS).map(reader).collect(), redacted: BTreeSet::new() }
@@ -48,7 +47,7 @@ impl Readers {
         self.redacted.extend(events.map(|row| row.key.clone()));
     }
 
-    /// Events that each of them has read.
+    /// The number of events that every reader has read.
     pub fn read(&self) -> usize {
         let counts = self.all.iter().map(|reader| reader.seen.len());
         counts.min().unwrap_or(0)
@@ -56,7 +55,7 @@ impl Readers {
 }
 
 impl Reader {
-    /// Reads the events of this node after the cursor.
+    /// Reads this node's events after the cursor.
     fn read(&mut self, disk: &Disk) {
         loop {
             let last = self.seen.last().map(|(key, _)| key.as_slice());
@@ -70,8 +69,7 @@ impl Reader {
         }
     }
 
-    /// How the events read differ from those that a node sends to a new reader, who begins with the
-    /// oldest event.
+    /// Describes how the events read differ from those that a node serves to a new reader starting at the oldest event.
     fn differs(&self, told: &[(Vec<u8>, u64)]) -> Option<String> {
         let (oldest, _) = told.first()?;
         let from = self.seen.partition_point(|(key, _)| key < oldest);
@@ -90,7 +88,7 @@ fn hash(value: &[u8]) -> u64 {
 }
 
 impl World {
-    /// All readers go on, at the same or another node.
+    /// Advances each reader, on the same node or another one.
     pub fn read_events(&mut self) {
         let numbers: Vec<u64> = self.nodes.keys().copied().collect();
         for reader in &mut self.readers.all {
@@ -105,7 +103,7 @@ impl World {
         }
     }
 
-    /// All readers read to the end; then the results are compared.
+    /// Reads all streams to the end and compares them.
     pub fn check_events(&mut self) {
         let mut wrong = None;
         for (number, node) in &self.nodes {

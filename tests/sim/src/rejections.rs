@@ -1,4 +1,4 @@
-//! The invariant that a call which was rejected at admission never rings later.
+//! The invariant that a call rejected at admission never rings later.
 
 use std::collections::BTreeMap;
 
@@ -9,13 +9,13 @@ use strowger_model::ids::CallId;
 use crate::exchange::far_of;
 use crate::world::World;
 
-/// A new owner goes by its own clock, which may lag the first owner's by this much.
+/// A new owner uses its own clock, which may lag the first owner's by this much.
 const SKEW_MS: u64 = 800;
 
 /// A far end, and the node and incarnation that got its INVITE. A retransmission may become a new call elsewhere.
 type Invite = (u64, (u64, u64));
 
-/// Admissions and their fate.
+/// Admissions and their outcomes.
 #[derive(Debug, Default)]
 pub struct Rejections {
     /// When an INVITE was rejected.

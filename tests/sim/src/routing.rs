@@ -1,6 +1,5 @@
-//! Messages for legs that are not at this node: they go to the node that owns the call, wait
-//! until their leg is resumed, or find nothing. Also messages to the far ends of calls that are
-//! over.
+//! Handles messages for legs that are not on this node: they are forwarded to the call's owner, wait for the leg to be
+//! resumed, or match nothing. Also terminates the orphaned legs of ended calls.
 
 use std::net::IpAddr;
 use std::sync::atomic::Ordering;
@@ -12,13 +11,13 @@ use crate::exchange::{FromExchange, far_of};
 use crate::phones::FromPhone;
 use crate::world::{Duty, Event, Sender, World};
 
-/// As in the daemon: how often a leg that is being resumed is looked for.
+/// Lookup retries for a leg that is being resumed, as in the daemon.
 const LOOKS: u32 = 20;
-/// The pause in between, in ms.
+/// Delay between those retries, in ms.
 const LOOK_AGAIN: u64 = 10;
 
 impl World {
-    /// A phone's message arrives at the node that has bound the address.
+    /// Delivers a phone's message to the node that has bound the address.
     pub fn arrive(&mut self, far: u64, message: &FromPhone) {
         let Some(address) = self.fars.get(&far).map(|far| far.address) else {
             return;
@@ -31,7 +30,7 @@ impl World {
         self.arrive_at(node, far, message, false);
     }
 
-    /// A phone's message arrives at this node, perhaps forwarded by another one.
+    /// Delivers a phone's message to this node, possibly forwarded by another.
     pub fn arrive_at(&mut self, number: u64, far: u64, message: &FromPhone, forwarded: bool) {
         let Some(node) = self.nodes.get_mut(&number) else {
             return;
@@ -47,7 +46,7 @@ impl World {
         self.take_in_message(number, life, far, message, (forwarded, 0));
     }
 
-    /// An incarnation learns that a far end is over.
+    /// Records which incarnation received a far end's hangup.
     fn heard_end(&mut self, far: u64, by: (u64, u64), message: &FromPhone) {
         if let Some(far) = self.fars.get_mut(&far)
             && message.is_end()
@@ -57,7 +56,7 @@ impl World {
         }
     }
 
-    /// An incarnation processes a phone's message.
+    /// Handles a phone's message in an incarnation.
     pub fn take_in_message(
         &mut self,
         node: u64,
@@ -98,7 +97,7 @@ impl World {
                 return self.reply(node, life, far, FromExchange::TakenBack);
             }
             FromPhone::Cancel => return self.reply(node, life, far, FromExchange::Gone),
-            // The node before it refused the INVITE as well.
+            // The previous node also rejected the INVITE.
             FromPhone::AckRefusal => {
                 if let Some(far) = self.fars.get_mut(&far).filter(|_| admitting) {
                     far.withdrawn = true;
@@ -137,13 +136,13 @@ impl World {
         }
     }
 
-    /// A response for which there is no leg here.
+    /// Sends a message that belongs to no local leg.
     pub fn reply(&mut self, node: u64, life: u64, far: u64, message: FromExchange) {
         let sender = Sender { node, life, leg: LegId::default(), far };
         self.leave(sender, message, 0);
     }
 
-    /// A message for a leg that exists nowhere.
+    /// Handles a message for a leg that exists on no node.
     fn nowhere(&mut self, node: u64, life: u64, (leg, far): (LegId, u64), message: &FromPhone) {
         let has_lease = self.has_lease(node);
         let Some(own) = self.life(node, life) else {
@@ -167,7 +166,7 @@ impl World {
                 self.reply(node, life, far, FromExchange::Ack);
                 self.reply(node, life, far, FromExchange::Bye(u32::MAX));
             }
-            // A node that may not acknowledge a refusal leaves it, and the phone repeats it.
+            // A node that may not acknowledge an error response ignores it, and the phone retransmits.
             FromPhone::Final(_) if !over => {}
             FromPhone::Final(_) | FromPhone::Done | FromPhone::Gone if orphaned_leg => {
                 if let Some(own) = self.life(node, life) {
@@ -178,7 +177,7 @@ impl World {
         }
     }
 
-    /// Ends the orphaned legs that are this node's to end.
+    /// Terminates the orphaned legs that this node is responsible for.
     pub fn tell_orphaned_legs(&mut self, node: u64, life: u64) {
         let Some(own) = self.life(node, life) else {
             return;

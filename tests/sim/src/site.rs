@@ -1,5 +1,5 @@
-//! The site of a simulated exchange: queues of several strategies, agents at fixed phones,
-//! extensions, a trunk with a customer behind each number.
+//! The simulated site: queues with several strategies, agents with static contacts, extensions, and a trunk with a
+//! customer behind each number.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -19,7 +19,7 @@ pub fn tenant() -> TenantId {
     TenantId::from("acme")
 }
 
-/// The address of a node's own ports.
+/// A node's own address.
 pub fn node_address(node: u64) -> IpAddr {
     IpAddr::from([127, 0, 0, u8::try_from(node).unwrap_or(255)])
 }
@@ -34,11 +34,11 @@ pub fn agent_uri(n: u64) -> String {
     format!("sip:agent{n}@127.0.2.{n}")
 }
 
-/// Host of phones that are rung and are not there: registered, then without power.
+/// Host of unreachable phones: registered, then powered off.
 pub const DEAD: &str = "127.0.5.1";
 
-/// The URIs of an agent's further phones: of three agents one has none, one another that works, and
-/// one a dead one.
+/// The URIs of an agent's additional phones. Of every three agents, one has none, one a working phone, and one an
+/// unreachable phone.
 fn devices(n: u64) -> Vec<String> {
     match n % 3 {
         0 => Vec::new(),
@@ -47,7 +47,7 @@ fn devices(n: u64) -> Vec<String> {
     }
 }
 
-/// The URI of a fixed extension's phone.
+/// The URI of a static extension's phone.
 pub fn extension_uri(n: u64) -> String {
     format!("sip:line{n}@127.0.3.{n}")
 }
@@ -55,12 +55,12 @@ pub fn extension_uri(n: u64) -> String {
 /// The trunk's destinations.
 pub const TRUNK: [&str; 2] = ["sip:127.0.4.1:5080", "sip:127.0.4.2:5080"];
 
-/// Agents by number.
+/// The id of agent `n`.
 pub fn agent_id(n: u64) -> AgentId {
     AgentId::from(format!("agent{n}"))
 }
 
-/// Extensions that are called directly.
+/// Number of directly dialled extensions.
 pub const EXTENSIONS: u64 = 4;
 
 fn queue(strategy: Strategy, ring_ms: u64, wrap_ms: u64, first: CallbackOrder) -> QueueSpec {
@@ -88,10 +88,10 @@ fn queue(strategy: Strategy, ring_ms: u64, wrap_ms: u64, first: CallbackOrder) -
     }
 }
 
-/// An extension without a phone, which every second version has.
+/// An extension without a phone, present in every second site version.
 pub const TEMP_EXTENSION: &str = "1999";
 
-/// The site of a run at a feature level. `version` changes only parts that may change while there are calls.
+/// A run's site at a feature level. `version` varies only settings that may change while calls are active.
 pub fn site(plan: &Plan, version: u64, level: u32) -> Site {
     let mut site = centre(plan, version);
     if plan.customers > 0 {
@@ -144,7 +144,7 @@ fn add_office_features(site: &mut Site) {
     site.routes.insert(0, route);
 }
 
-/// The site without anything about customers.
+/// The site without its CRM configuration.
 fn centre(plan: &Plan, version: u64) -> Site {
     let extensions = (1..=EXTENSIONS).map(|n| {
         let spec = ExtensionSpec {

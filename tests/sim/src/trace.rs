@@ -1,9 +1,8 @@
-//! The trace: a line for each event. All lines are hashed; the last ones are kept to explain a
-//! failure.
+//! The trace, with one line per event. All lines are hashed; the last ones are retained to explain a failure.
 
 use std::collections::VecDeque;
 
-/// Lines kept unless all are requested.
+/// Lines retained unless the full trace is requested.
 const KEPT: usize = 400;
 
 /// The trace of a run.
@@ -15,7 +14,7 @@ pub struct Trace {
 }
 
 impl Trace {
-    /// An empty trace that keeps every line (`whole`), or the last ones.
+    /// An empty trace that retains every line if `is_full`, otherwise only the tail.
     pub fn new(whole: bool) -> Self {
         Self { whole, ..Self::default() }
     }
@@ -31,12 +30,12 @@ impl Trace {
         self.lines.push_back(line);
     }
 
-    /// The hash over every line so far.
+    /// The hash of all lines so far.
     pub fn hash(&self) -> String {
         self.hasher.finalize().to_hex().to_string()
     }
 
-    /// The lines kept.
+    /// The retained lines.
     pub fn text(&self) -> String {
         let mut text = String::new();
         for line in &self.lines {

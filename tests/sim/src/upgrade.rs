@@ -1,6 +1,6 @@
 //! A rolling upgrade: nodes start at an older feature level, and restart one by one at the current one.
 //!
-//! An old node runs today's code, but announces its own level.
+//! An old node runs the current code, but announces its older level.
 
 use strowger_model::command::Command;
 use strowger_model::command::codec::{decode_command, encode_command};
@@ -10,7 +10,7 @@ use strowger_state::State;
 use crate::world::{Event, World};
 
 impl World {
-    /// Schedules the upgrade of a node. All are upgraded within the first half of the faults.
+    /// Schedules a node's upgrade. All nodes are upgraded within the first half of the fault phase.
     pub fn schedule_upgrade(&mut self, number: u64) {
         if self.nodes.get(&number).is_some_and(|node| node.level < FEATURE_LEVEL) {
             let slot = self.plan.busy_ms / 2 / self.plan.nodes;
@@ -31,7 +31,7 @@ impl World {
         self.schedule_upgrade(number + 1);
     }
 
-    /// Replaces the level in an old node's `NodeUp`, which the cluster duties take from the build.
+    /// Replaces the level in an old node's `NodeUp`, which the cluster jobs take from the build.
     pub fn announce_own_level(&self, number: u64, encoded: Vec<u8>) -> Vec<u8> {
         if let Some(node) = self.nodes.get(&number).filter(|node| node.level < FEATURE_LEVEL)
             && let Some(mut command) = decode_command(&encoded)

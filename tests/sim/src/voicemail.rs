@@ -1,4 +1,4 @@
-//! Voicemail. There is no audio, so screening verdicts are random, and may be late, repeated or missing.
+//! Voicemail. There is no audio, so silence check results are random, and may be late, repeated or missing.
 
 use strowger_model::command::{Command, VoicemailChange};
 use strowger_model::site::{MailboxOwner, MailboxSpec, NumberSpec, Script, Site, Target};
@@ -7,11 +7,11 @@ use strowger_state::State;
 use crate::site::tenant;
 use crate::world::World;
 
-/// The number of the voicemail box.
+/// The mailbox's number.
 pub const NUMBER: &str = "4090";
 const OWNER: &str = "1001";
 
-/// Adds a shared box with an operator.
+/// Adds a shared mailbox with an operator.
 pub fn extend(site: &mut Site) {
     let spec = MailboxSpec {
         operator: Some(Target::Queue("support".into())),
@@ -23,7 +23,7 @@ pub fn extend(site: &mut Site) {
     site.numbers.insert(NUMBER.into(), number);
 }
 
-/// Screens or keeps the latest message, or resets the PIN.
+/// Screens or saves the latest message, or resets the PIN.
 pub fn change(world: &mut World, state: &State) -> Option<Command> {
     let row = state.messages.values().next_back()?;
     let (tenant, message) = (tenant(), row.id);

@@ -1,9 +1,8 @@
-//! The world of one run: everything outside the exchange's own code, driven by one queue of
-//! events on virtual time.
+//! The simulated environment: everything outside the production code, driven by one event queue on virtual time.
 //!
-//! There is one thread, one lock and one random generator. The exchange's code runs as tasks on
-//! a paused clock between the events, and reaches the world only through its ports. Events for
-//! a frozen node wait until it goes on, like messages in the sockets of a stopped process.
+//! There is one thread, one lock and one RNG. The production code runs as tasks on a paused clock between events, and
+//! reaches the world only through its ports. Events for a frozen node are deferred until it resumes, like messages in
+//! the socket buffers of a stopped process.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
@@ -32,26 +31,26 @@ use crate::plan::Plan;
 use crate::readers::Readers;
 use crate::trace::Trace;
 
-/// An event of the world.
+/// A simulation event.
 #[derive(Clone, Debug)]
 pub enum Event {
-    /// A message of Raft arrives at a node, or a step of its own is finished.
+    /// A Raft message arrives at a node, or a local Raft step completes.
     Agreement(u64, Message),
     /// The cluster's own timers: heartbeats, leases, elections.
     Heartbeat,
     /// A node's process starts.
     Start(u64),
-    /// A frozen node goes on.
+    /// A frozen node resumes.
     Thaw(u64),
-    /// A fault happens.
+    /// A fault is injected.
     Fault(Fault),
-    /// A panic or read error is drawn, or its repair goes on.
+    /// A panic or read error is drawn, or its repair advances.
     ApplyFault,
     /// A new call.
     Call,
-    /// An operator or agent does something.
+    /// An operator or agent action.
     Operate,
-    /// An agent does something about a customer.
+    /// An agent's CRM action.
     Work,
     /// A customer writes, or an agent works on a conversation.
     Converse,
@@ -59,83 +58,78 @@ pub enum Event {
     Erase,
     /// A node restarts at the current feature level.
     Upgrade(u64),
-    /// A phone sends a message, or repeats it.
+    /// A phone sends or retransmits a message.
     ToExchange(u64, FromPhone, u32),
     /// The message arrives at the node that has bound the far end's service address.
     Arrive(u64, FromPhone),
-    /// The message arrives at this node, forwarded by another one or not.
+    /// The message arrives at this node, directly or forwarded.
     AtNode(u64, u64, FromPhone, bool),
-    /// An incarnation of a node sends a message, or repeats it.
+    /// A node incarnation sends or retransmits a message.
     Leave(Sender, FromExchange, u32),
     /// That message arrives at the phone.
     ToPhone(u64, FromExchange),
-    /// A planned action of a phone is due.
+    /// A phone's scheduled action is due.
     Habit(u64, Habit),
-    /// A timer of an incarnation's signalling is due.
+    /// A leg's signalling or media timer fires.
     Duty(Sender, Duty),
-    /// All properties are checked.
+    /// The periodic property checks run.
     Look,
     /// A message between actors arrives at a node.
     Actors(u64, Box<Envelope>),
 }
 
-/// An incarnation of a node, and one of its legs.
+/// A node incarnation and one of its legs.
 #[derive(Clone, Copy, Debug)]
 pub struct Sender {
-    /// The node.
     pub node: u64,
-    /// Its incarnation.
     pub life: u64,
-    /// The leg.
     pub leg: LegId,
-    /// The far end.
+    /// The far end's number.
     pub far: u64,
 }
 
-/// Timers of signalling and media.
+/// Signalling and media timers.
 #[derive(Clone, Debug)]
 pub enum Duty {
-    /// A sound has ended.
+    /// Playback has finished.
     Played(u64),
-    /// The time is over within which a leg had to end.
+    /// The leg did not end in time.
     Force,
-    /// Our 200 is repeated.
+    /// Retransmit our 200.
     Repeat(u32),
-    /// The session is refreshed.
+    /// Refresh the session.
     Refresh,
-    /// The late-answer notice to an agent is over.
+    /// The late-answer notice to an agent has finished.
     Parted,
-    /// A message for a leg that is not here looks for it again.
+    /// Retry the leg lookup for a message whose leg was not found.
     Seek(FromPhone, u32),
-    /// An outgoing leg has received no response at all within the time its trunk allows.
+    /// An outgoing leg got no response within its trunk's failover timeout.
     Silent,
-    /// An INVITE has received no final answer.
+    /// An INVITE transaction has timed out.
     Unanswered,
-    /// A far end's BYE is answered, committed or not.
+    /// Respond to the far end's BYE, whether or not it is committed.
     AnswerBye,
     /// A phone that lost its dialog answers the redial.
     Recovered,
-    /// A leg that is over is deleted.
+    /// Delete an ended leg.
     Drop,
 }
 
-/// Everything outside the exchange's code.
+/// Everything outside the production code.
 pub struct World {
     /// The parameters of this run.
     pub plan: Plan,
     /// The start of virtual time.
     pub began: Instant,
-    /// The random generator.
     pub chance: Chance,
-    /// The trace.
     pub trace: Trace,
-    /// The stand-in for Raft.
+    /// The Raft model.
     pub agreement: Agreement,
     /// Nodes by number.
     pub nodes: BTreeMap<u64, Node>,
-    /// Directions in which no message gets through, and until when.
+    /// Blocked links by direction, and when they recover.
     pub cuts: BTreeMap<(u64, u64), u64>,
-    /// By observer and node: the incarnation that a firewall made look dead, and when.
+    /// By observer and node: the incarnation that a firewall made appear dead, and when.
     pub wrong_verdicts: BTreeMap<(u64, u64), (u64, u64)>,
     /// The node that has bound each service address.
     pub route: BTreeMap<IpAddr, u64>,
@@ -143,19 +137,19 @@ pub struct World {
     pub phones: BTreeMap<String, Phone>,
     /// Far ends by number.
     pub fars: BTreeMap<u64, Far>,
-    /// The far end of each leg that was ever rung.
+    /// The far end of every outgoing leg.
     pub far_of: BTreeMap<LegId, u64>,
-    /// INVITEs whose admission is to be started.
+    /// INVITEs awaiting admission.
     pub admissions: VecDeque<(u64, u64, u64)>,
     /// Panics and read errors.
     pub apply_faults: ApplyFaults,
-    /// The results of the checks.
+    /// The state of the property checks.
     pub checks: Checks,
-    /// The readers of events.
+    /// The event stream readers.
     pub readers: Readers,
-    /// Everything that was committed about customers.
+    /// The expected customer state.
     pub books: Books,
-    /// The errors of the system clocks.
+    /// Injected system clock errors.
     pub clocks: crate::clocks::Clocks,
     /// The providers of the channel accounts.
     pub providers: Providers,
@@ -163,13 +157,13 @@ pub struct World {
     pub ledger: Ledger,
     /// Requested erasures, by customer.
     pub erasures: BTreeMap<u64, Erasure>,
-    /// There are no more faults and new callers.
+    /// Faults and new callers have stopped.
     pub calm: bool,
     /// Calls that were admitted.
     pub arrived: BTreeMap<CallId, u64>,
-    /// Last number given to a far end.
+    /// The last far end number assigned.
     pub last_far: u64,
-    /// Every entry of the log, when the plan keeps them.
+    /// Every log entry, if the plan retains them.
     pub log: crate::decisions::Log,
     queue: BTreeMap<(u64, u64), Event>,
     sequence: u64,
@@ -179,12 +173,12 @@ pub struct World {
 #[derive(Clone)]
 pub struct Sim {
     world: Arc<Mutex<World>>,
-    /// Notified when an event is added that comes before all others.
+    /// Notified when an event is scheduled that may precede all others.
     pub stirred: Arc<Notify>,
 }
 
 impl Sim {
-    /// The start of the run that `plan` describes.
+    /// Creates the initial world for `plan`.
     pub fn new(plan: Plan) -> Self {
         let world = World {
             began: Instant::now(),
@@ -218,12 +212,12 @@ impl Sim {
         Self { world: Arc::new(Mutex::new(world)), stirred: Arc::new(Notify::new()) }
     }
 
-    /// The world. The lock is never held across an await.
+    /// Locks the world. The lock is never held across an await.
     pub fn world(&self) -> MutexGuard<'_, World> {
         self.world.lock()
     }
 
-    /// Runs the events until `until`, or until a property is broken.
+    /// Processes events until time `until`, or until a property is violated.
     pub async fn play(&self, until: u64) {
         loop {
             let (now, next, broken) = {
@@ -283,13 +277,13 @@ impl Sim {
 }
 
 impl World {
-    /// Virtual time, ms since the beginning.
+    /// Virtual time, in ms since the start.
     pub fn now(&self) -> u64 {
         let since = Instant::now().duration_since(self.began);
         u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// Adds an event that is due in `ms` milliseconds.
+    /// Schedules an event in `ms` milliseconds.
     pub fn after(&mut self, ms: u64, event: Event) {
         let at = self.now() + ms;
         self.sequence += 1;
@@ -322,7 +316,7 @@ impl World {
         self.is_open(a, b) && self.is_open(b, a)
     }
 
-    /// How long a message between nodes takes, in ms. Jitter ends with the faults, which saves timer wake-ups.
+    /// Latency of a message between nodes, in ms. Jitter stops with the faults, which saves timer wake-ups.
     pub fn travel(&mut self) -> u64 {
         if self.calm { 1 } else { self.chance.within(1, 3) }
     }

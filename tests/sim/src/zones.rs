@@ -1,4 +1,4 @@
-//! Zones: the loss of a whole zone, and the invariants of failover and failback between zones.
+//! Zone loss, and the invariants of failover and failback between zones.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -18,7 +18,7 @@ const FAILBACK_MS: u64 = 3_000;
 
 const BUILDINGS: [&str; 2] = ["north", "south"];
 
-/// The nodes and holders after the previous entry.
+/// The nodes and address owners after the previous entry.
 #[derive(Debug, Default)]
 pub struct Placements {
     nodes: BTreeMap<NodeId, NodeRow>,
@@ -32,7 +32,7 @@ pub fn extend(site: &mut Site) {
     site.failback_ms = Some(FAILBACK_MS);
 }
 
-/// The report of a node whose zone is not known yet.
+/// A host report for a node whose zone is not known yet.
 pub fn report(plan: &Plan, state: &State) -> Option<Command> {
     let node = state.nodes.values().find(|node| node.up && node.zone().is_none())?;
     (plan.zones && state.has_level(3)).then(|| Command::HostTold {
@@ -48,7 +48,7 @@ fn zone_of(plan: &Plan, node: u64) -> &'static str {
 }
 
 impl World {
-    /// The zone of `node` loses power, or all its links.
+    /// The zone of `node` loses power or is partitioned.
     pub fn lose_zone(&mut self, node: u64) {
         let zone = zone_of(&self.plan, node);
         let (inside, outside): (Vec<u64>, Vec<u64>) =
@@ -70,7 +70,7 @@ impl World {
         }
     }
 
-    /// Checks the address moves of an entry.
+    /// Checks the address moves made by an entry.
     pub fn check_moves(&mut self, index: u64, state: &State) {
         // Regrouping moves addresses regardless of zones.
         if !self.plan.zones || state.addresses.values().any(|row| row.membership.is_some()) {

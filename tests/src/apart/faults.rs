@@ -1,9 +1,7 @@
-//! Faults of the machines of such a cluster, and their repair.
+//! Fault injection and repair for a [`NetnsCluster`].
 //!
-//! A link is cut where a machine is plugged in. Or messages in one direction between two
-//! machines are lost silently: a neighbour entry names a card that does not exist. A machine
-//! falls silent when its only process is stopped; its kernel still accepts what is sent to it,
-//! like that of a starved or suspended machine.
+//! A link is cut by taking its bridge port down. One-way loss uses a neighbour entry with a nonexistent MAC address. A
+//! frozen node is stopped with SIGSTOP; its kernel still accepts packets, like that of a starved or suspended machine.
 
 use std::net::IpAddr;
 use std::time::Instant;
@@ -13,67 +11,67 @@ use nix::sys::signal::Signal;
 use super::{Apart, at, in_namespace, service};
 use crate::programs::{ip, run};
 
-/// The address of a card that does not exist (locally administered).
+/// A locally administered MAC address that no interface has.
 const NOBODY: &str = "02:00:00:00:00:ff";
-/// The port of the death watch.
+/// The port of the TCP connections that detect node crashes.
 const CLUSTER_PORT: u16 = 7_400;
 
 impl Apart {
-    /// Unplugs a node: neither nodes nor phones reach it.
+    /// Takes a node's link down, cutting it off from both nodes and phones.
     pub fn cut(&self, number: u8) {
         ip(&format!("link set n{number} down")).expect("the link is there");
     }
 
-    /// Plugs it in again.
+    /// Brings a node's link back up.
     pub fn mend(&self, number: u8) {
         ip(&format!("link set n{number} up")).expect("the link is there");
     }
 
-    /// A machine loses its power: its node ends, and nothing tells the others. Returns when that was.
+    /// Simulates a power loss: the node dies without its peers getting a FIN or RST. Returns the time of the kill.
     pub fn pull_plug(&mut self, number: u8) -> Instant {
         self.cut(number);
         self.kill_process(number)
     }
 
-    /// Its power is back, and its node starts.
+    /// Restores the link and restarts the node.
     pub fn plug_in(&mut self, number: u8) {
         self.mend(number);
         self.run(number);
     }
 
-    /// From now on, everything that `from` sends to `address` is lost silently.
+    /// Silently drops everything that `from` sends to `address`.
     pub fn lose(&self, from: u8, address: IpAddr) {
         let name = self.namespace(from);
         let entry = format!("{address} lladdr {NOBODY} dev lan nud permanent");
         ip(&format!("-n {name} neigh replace {entry}")).expect("the namespace is there");
     }
 
-    /// Ends [`Apart::lose`], if it is in effect.
+    /// Undoes [`Self::blackhole`], if it is in effect.
     pub fn carry(&self, from: u8, address: IpAddr) {
         let name = self.namespace(from);
         let _ = ip(&format!("-n {name} neigh delete {address} dev lan"));
     }
 
-    /// Two nodes lose all messages to each other. Phones reach both.
+    /// Partitions two nodes from each other. Phones still reach both.
     pub fn separate(&self, one: u8, other: u8) {
         self.lose(one, service(other).ip());
         self.lose(other, service(one).ip());
     }
 
-    /// Ends [`Apart::separate`].
+    /// Undoes [`Self::partition`].
     pub fn join(&self, one: u8, other: u8) {
         self.carry(one, service(other).ip());
         self.carry(other, service(one).ip());
     }
 
-    /// Separates a node from all others.
+    /// Partitions a node from all others.
     pub fn isolate(&self, number: u8) {
         let others = self.numbers().filter(|other| *other != number);
         others.for_each(|other| self.separate(number, other));
     }
 
-    /// Separates every node from every other. The first lost direction breaks a link, so that no
-    /// majority is left for long that could give up the rest.
+    /// Partitions every node from every other. One direction is enough to break a link, so all links lose one first;
+    /// this leaves no majority for long enough to declare the others down.
     pub fn isolate_all(&self) {
         for is_upwards in [true, false] {
             for from in self.numbers() {
@@ -84,25 +82,25 @@ impl Apart {
         }
     }
 
-    /// How often the nodes have logged this message so far.
+    /// How many times the nodes have logged this message.
     pub fn said(&self, message: &str) -> usize {
         let events = self.numbers().flat_map(|number| self.log(number));
         let same = events.filter(|event| event["fields"]["message"] == message);
         same.count()
     }
 
-    /// Joins a node to all others.
+    /// Undoes [`Self::isolate`].
     pub fn rejoin(&self, number: u8) {
         let others = self.numbers().filter(|other| *other != number);
         others.for_each(|other| self.join(number, other));
     }
 
-    /// Stops a node's process.
+    /// Suspends a node with SIGSTOP.
     pub fn freeze(&self, number: u8) {
         self.signal(number, Signal::SIGSTOP);
     }
 
-    /// Lets it go on.
+    /// Resumes a frozen node.
     pub fn thaw(&self, number: u8) {
         self.signal(number, Signal::SIGCONT);
     }
@@ -111,8 +109,7 @@ impl Apart {
         self.node(number).signal(signal);
     }
 
-    /// Resets all TCP connections of the death watch of a living node, in both directions. Returns
-    /// how many.
+    /// Resets a live node's inbound and outbound TCP connections on the cluster port. Returns their number.
     pub fn reset_connections(&self, number: u8) -> usize {
         let port = CLUSTER_PORT;
         let mut command = std::process::Command::new("ip");
@@ -125,7 +122,7 @@ impl Apart {
         out.lines().count()
     }
 
-    /// The firewall of a live node rejects TCP on the cluster port, as a closed port would.
+    /// Makes a live node's firewall reject TCP on the cluster port, as a closed port would.
     pub fn reject(&self, number: u8) {
         let rule = format!("tcp dport {CLUSTER_PORT} reject with tcp reset");
         let chain = format!("chain input {{ type filter hook input priority 0; {rule}; }}");
@@ -133,7 +130,7 @@ impl Apart {
         self.reset_connections(number);
     }
 
-    /// Ends [`Apart::reject`].
+    /// Undoes [`Self::block_cluster_port`].
     pub fn accept(&self, number: u8) {
         self.nft(number, "delete table inet fault");
     }
@@ -144,12 +141,12 @@ impl Apart {
         assert_eq!(code, 0, "nft: {err}");
     }
 
-    /// Runs `act` on a node's machine, as an operator would who cannot reach it otherwise.
+    /// Runs `action` in a node's namespace, like an operator at the local console.
     pub fn on_machine<T: Send>(&self, number: u8, act: impl FnOnce() -> T + Send) -> T {
         in_namespace(&self.namespace(number), act)
     }
 
-    /// Ends a node with SIGTERM and waits until it is gone.
+    /// Stops a node with SIGTERM and waits for it to exit.
     pub fn end(&mut self, number: u8) {
         self.nodes[at(number)].take().expect("the node runs").terminate();
     }

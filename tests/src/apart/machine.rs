@@ -1,5 +1,4 @@
-//! Machines with mistakes in their setup: small disks that fill up, daemons without the rights
-//! they need, and the supervisor that restarts them.
+//! Misconfigured hosts: small disks that fill up, daemons with missing capabilities, and supervisor restarts.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -12,13 +11,12 @@ use super::{Apart, at};
 use crate::process::{Process, use_production_leases};
 use crate::programs;
 
-/// A small disk, unmounted at the end.
+/// A small tmpfs, unmounted on drop.
 #[derive(Debug)]
 pub struct Disk(PathBuf);
 
 impl Disk {
-    /// Mounts a disk of this size at a new folder. `None`, with a message, if nothing can be
-    /// mounted.
+    /// Creates `dir` and mounts a tmpfs of this size on it. Reports a skip and returns `None` if mounting fails.
     pub fn mount(folder: &Path, megabytes: u32) -> Option<Self> {
         std::fs::create_dir_all(folder).expect("a temporary folder is writable");
         let mut mount = Command::new("mount");
@@ -31,8 +29,7 @@ impl Disk {
         None
     }
 
-    /// Fills the disk completely, as a careless copy does. Repeated, since the store sometimes
-    /// frees room.
+    /// Fills the disk completely. Call it repeatedly, since the store sometimes frees space.
     pub fn fill(&self) {
         let mut options = File::options();
         let file = options.create(true).append(true).open(self.0.join("ballast"));
@@ -41,7 +38,7 @@ impl Disk {
         assert!(filled.is_err(), "the disk has an end");
     }
 
-    /// Fills the disk except for this many megabytes.
+    /// Fills the disk until this many megabytes are left.
     pub fn fill_but(&self, megabytes: u64) {
         let room = nix::sys::statvfs::statvfs(&self.0).expect("mounted");
         let free = room.blocks_available() * room.fragment_size();
@@ -51,7 +48,7 @@ impl Disk {
         std::io::copy(&mut { zeros }, &mut file).expect("there is room for that");
     }
 
-    /// Frees the room again.
+    /// Frees the space again.
     pub fn clear(&self) {
         std::fs::remove_file(self.0.join("ballast")).expect("it was filled");
     }
@@ -59,13 +56,13 @@ impl Disk {
 
 impl Drop for Disk {
     fn drop(&mut self) {
-        // Lazily, since a daemon that survives a failed test may still use it.
+        // Unmount lazily, since a daemon that outlives a failed test may still use it.
         let _ = Command::new("umount").arg("-l").arg(&self.0).status();
     }
 }
 
 impl Apart {
-    /// Moves the data of a node that has ended to another folder, as if to another disk.
+    /// Moves a stopped node's data to `dir`, leaving a symlink.
     pub fn move_data(&self, number: u8, folder: &Path) {
         let data = self.node_folder(number).join("data");
         let mut copy = Command::new("cp");
@@ -75,8 +72,8 @@ impl Apart {
         std::os::unix::fs::symlink(folder, &data).expect("a temporary folder is writable");
     }
 
-    /// Starts a node whose daemon may not change its machine's network, like one that runs as a
-    /// service's user. It need not become ready.
+    /// Starts a node without `CAP_NET_ADMIN` and `CAP_NET_RAW`, as under a plain service account. Does not wait for
+    /// readiness.
     pub fn run_unprivileged(&mut self, number: u8) {
         let run = self.daemon_command(number, &["run"]);
         let mut words = run.get_args();
@@ -88,7 +85,7 @@ impl Apart {
         self.nodes[at(number)] = Some(Process::spawn(&command));
     }
 
-    /// The exit code of a node that ends by itself within this time.
+    /// A node's exit code, if it exits within `timeout`.
     pub fn exit_code(&mut self, number: u8, within: Duration) -> Option<i32> {
         let child = self.nodes[at(number)].as_mut().expect("the node runs");
         let status = child.wait(within)?;
@@ -96,14 +93,14 @@ impl Apart {
         status.code()
     }
 
-    /// Starts a node as a supervisor does: without waiting until it is ready.
+    /// Starts a node without waiting for readiness, as a supervisor does.
     pub fn start_again(&mut self, number: u8) {
         // Whichever thread restarts a node, it must have the timing of its peers.
         use_production_leases();
         self.nodes[at(number)] = Some(Process::spawn(&self.daemon_command(number, &["run"])));
     }
 
-    /// Sends SIGHUP, as a service manager does so that the log is opened again.
+    /// Sends SIGHUP, which makes the node reopen its log.
     pub fn hang_up(&self, number: u8) {
         self.signal(number, Signal::SIGHUP);
     }
@@ -113,7 +110,7 @@ impl Apart {
         self.node_folder(number).join("log/strowgerd.log")
     }
 
-    /// Runs the operators' program on a node's machine, without any flags or settings.
+    /// Runs the CLI on a node's machine, with no connection flags or configuration.
     pub fn command_there(&self, number: u8, arguments: &[&str]) -> (i32, String, String) {
         let program = programs::path_in(&self.programs[at(number)], "strowger");
         let mut command = Command::new("ip");

@@ -1,13 +1,13 @@
-//! The sites of such clusters: a common part, and additions of each test.
+//! A site file builder: a common base plus per-test additions.
 
 use std::net::SocketAddr;
 
-/// How calls survive the death of their node.
+/// How calls survive the failure of their node.
 #[derive(Clone, Copy, Debug)]
 pub enum Takeover {
-    /// They stay at their service address, which another node gets.
+    /// Calls keep their service address, which moves to another node.
     Address,
-    /// They move to another node's address, and a re-INVITE tells the phones.
+    /// Calls move to another node's address by re-INVITE.
     Reinvite,
 }
 
@@ -36,19 +36,19 @@ impl Site {
         }
     }
 
-    /// An existing site file.
+    /// Starts from the text of an existing site file.
     pub fn of(text: String) -> Self {
         Self { text }
     }
 
-    /// Adds further text of a site file.
+    /// Appends TOML.
     pub fn and(mut self, text: &str) -> Self {
         self.text += text;
         self.text += "\n";
         self
     }
 
-    /// One device takes the calls of all these extensions (`3001-3099`).
+    /// Routes a range of extensions (`3001-3099`) to one static device.
     pub fn device(self, range: &str, at: SocketAddr) -> Self {
         self.and(&format!("[[extension]]\nrange = \"{range}\"\ncontact = \"sip:{{id}}@{at}\"\nqualify_s = 0\n"))
     }
@@ -62,7 +62,7 @@ impl Site {
         ))
     }
 
-    /// This number leads to the queue, with a greeting, also for callers from outside.
+    /// A public number that plays a greeting and routes to the queue.
     pub fn number(self, number: &str, queue: &str) -> Self {
         self.and(&format!(
             "[[number]]\nnumber = \"{number}\"\ntarget = \"queue:{queue}\"\npublic = true\n\
@@ -88,7 +88,7 @@ impl Site {
         self.number("4008", "main").queue("main", 1, 3).agent("a1", "1001", "main")
     }
 
-    /// The file.
+    /// The TOML text.
     pub fn text(&self) -> &str {
         &self.text
     }

@@ -1,4 +1,4 @@
-//! Derives node sizes and the limits of one cluster from the measured figures.
+//! Derives node sizes and the limits of one cluster from the benchmark results.
 
 use std::fmt::Write as _;
 

@@ -11,7 +11,7 @@ use super::{checksum, variable};
 use crate::programs::{self, run};
 use crate::usage::machine_cpu_ms;
 
-/// The most background CPU of an idle machine, in percent of one core.
+/// The highest background CPU load that counts as idle, in percent of one core.
 pub const IDLE_PERCENT: f64 = 10.0;
 pub(super) const IDLE_WINDOW: Duration = Duration::from_secs(5);
 const BINARIES: [&str; 2] = ["strowgerd", "strowger"];
@@ -26,7 +26,7 @@ const OVERRIDES: [&str; 7] = [
     "LD_PRELOAD",
 ];
 
-/// What a run measures, and on which machine.
+/// The build under test and the machine that it runs on.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Build {
     /// The commit, and a checksum of the description and the hardware. Sections with one key belong to one run.
@@ -37,7 +37,7 @@ pub struct Build {
     pub hardware: String,
     /// A checksum of the binaries.
     pub binaries: String,
-    /// The kernel's boot ID, which tells machines of one specification apart.
+    /// The kernel's boot ID, which distinguishes machines with identical hardware.
     pub boot: String,
     /// Why its results must not be published.
     pub objections: Vec<String>,
@@ -77,7 +77,7 @@ pub(super) fn measured_commit(root: &Path) -> Option<String> {
     (code == 0).then(|| commit.trim().to_owned())
 }
 
-/// Ignores what `make bench` itself writes.
+/// Reports uncommitted changes, other than the files that `make bench` writes.
 pub(super) fn uncommitted(root: &Path) -> Option<String> {
     let (code, changes, error) = run(Command::new("git")
         .args(["status", "--porcelain", "--untracked-files=normal", "--", "."])

@@ -1,4 +1,4 @@
-//! Generates the benchmarks page, the README's headline figures and the capacity table from one complete run.
+//! Generates the benchmarks page, the README's headline results and the capacity table from one complete run.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -15,7 +15,7 @@ pub const GENERATED: [&str; 3] = ["docs/reference/benchmarks.md", "README.md", "
 const BEGIN: &str = "<!-- make bench overwrites this block. -->\n";
 const END: &str = "<!-- End of block. ";
 
-/// The named figures of a run.
+/// The named metrics recorded by a run.
 pub(super) struct Figures<'s>(pub &'s [Section]);
 
 impl Figures<'_> {
@@ -29,7 +29,7 @@ impl Figures<'_> {
 /// Rewrites the generated block of each document under `root`.
 ///
 /// # Errors
-/// The build is not publishable, or a figure or marker is missing; then no file has changed. Or a write failed.
+/// The build is not publishable, or a metric or marker is missing; then no file has changed. Or a write failed.
 pub fn publish(root: &Path, build: &Build, sections: &[Section]) -> Result<(), String> {
     if !build.objections.is_empty() {
         return Err(build.objections.join("; "));

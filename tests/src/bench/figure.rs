@@ -47,7 +47,7 @@ pub enum Figure {
 /// What a section reports besides its Markdown.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Notes {
-    /// Values by the name of their [`Figure`].
+    /// Values by the name of their [`BenchMetric`].
     pub figures: BTreeMap<String, f64>,
     /// Why the section must not be published.
     pub objections: BTreeSet<String>,
@@ -60,7 +60,7 @@ pub(super) fn notes() -> MutexGuard<'static, Notes> {
     NOTES.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Records a figure of the running section. A refused value keeps the section off the page.
+/// Records a metric for the running section. A suppressed value blocks its publication.
 pub fn record(figure: Figure, value: impl Into<Guarded>) {
     let value = value.into();
     if let Some(number) = value.value() {

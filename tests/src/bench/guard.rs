@@ -1,4 +1,4 @@
-//! Percentiles and ratios that are refused where they would mislead.
+//! Percentiles and ratios that are suppressed where they would mislead.
 
 use std::fmt;
 
@@ -21,7 +21,7 @@ pub enum Guarded {
 }
 
 impl Guarded {
-    /// The number, unless it was refused.
+    /// The number, unless it was suppressed.
     pub fn value(self) -> Option<f64> {
         match self {
             Self::Value(value) => Some(value),
@@ -29,7 +29,7 @@ impl Guarded {
         }
     }
 
-    /// Combines two results, passing on a refusal of either.
+    /// Combines two results; if either is suppressed, so is the combination.
     pub fn zip_with(self, other: Self, combine: impl FnOnce(f64, f64) -> f64) -> Self {
         match (self, other) {
             (Self::Value(left), Self::Value(right)) => combine(left, right).into(),
@@ -91,7 +91,7 @@ impl Load {
     }
 }
 
-/// `own` divided by `peer`, unless the peer was overloaded.
+/// `ours` divided by `peer`, unless the peer was overloaded.
 pub fn ratio(own: impl Into<Guarded>, peer: impl Into<Guarded>, peer_load: Load) -> Guarded {
     if peer_load.is_overloaded() {
         return Guarded::Saturated;
@@ -133,7 +133,7 @@ pub fn effect(with: &[f64], without: &[f64]) -> String {
     format!("{:.2} ({low:.2}–{high:.2})", median(with) / median(without))
 }
 
-/// The median of each round's percentile, unless one of them is refused.
+/// The median of each round's percentile, unless one of them is suppressed.
 pub fn median_percentile(rounds: &[Vec<f64>], percent: usize) -> Guarded {
     percentiles(rounds, percent).map_or_else(|refused| refused, |values| median(&values).into())
 }

@@ -18,7 +18,7 @@ pub struct Section {
     pub name: String,
     /// Markdown, beginning with its heading.
     pub text: String,
-    /// Its figures and objections.
+    /// Its metrics and publication blockers.
     pub notes: Notes,
     /// The machine's CPU load before it started, in percent of one core.
     pub background_percent: f64,

@@ -1,9 +1,9 @@
-//! The sound of all ends, on one thread and one socket. Each millisecond the thread sends the packets of a
-//! twentieth of the ends, and reads all that have come.
+//! RTP for all endpoints, on one thread and one socket. Every millisecond the thread sends for a twentieth of the
+//! endpoints and drains the socket.
 //!
-//! The first bytes of the G.711 in a packet name the end that sent it, and number its packets. So no table of
-//! addresses is searched, and only sound that has passed through the exchange counts. SRTP is not decrypted:
-//! its streams are told apart by source address, and losses by sequence number.
+//! The first bytes of each G.711 payload carry the sender's index and a packet counter, so no address lookup is needed
+//! and only audio relayed by the PBX counts. SRTP is not decrypted: its streams are identified by source address, and
+//! losses by sequence number.
 
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, UdpSocket};
@@ -16,15 +16,15 @@ use nix::sys::socket::{setsockopt, sockopt};
 use crate::{g711, tone};
 
 const TICK: Duration = Duration::from_millis(1);
-/// Ticks from one packet of an end to the next.
+/// Ticks between an endpoint's packets.
 const TICKS: usize = 20;
 const SAMPLES: u32 = 160;
 const HEADER: usize = 12;
-/// The first two bytes of our sound. The number of the end and that of the packet follow, with two bytes each.
+/// The first two bytes of our payloads. The endpoint index and the packet counter follow, two bytes each.
 const OURS: u16 = 0xfe7d;
-/// Room for the packets that come while the thread waits for a processor.
+/// Holds the packets that arrive while the thread is descheduled.
 const BUFFER_BYTES: usize = 64 << 20;
-/// A thread that is later than this does not catch up: it would send a flood.
+/// Beyond this lag the thread skips ahead, since catching up would send a flood.
 const LATE_MAX: Duration = Duration::from_millis(500);
 
 const SRTP_TAG: usize = 10;
@@ -32,23 +32,23 @@ const SRTP_TAG: usize = 10;
 /// Encrypts the packet of the given length in place, and appends its authentication tag.
 pub type Encrypt = Box<dyn FnMut(&mut [u8], usize) + Send>;
 
-/// The sound that came within some time.
+/// RTP receive statistics for one interval.
 #[derive(Clone, Debug, Default)]
 pub struct Heard {
-    /// For each end that was heard, the longest time between two of its packets. It is 20 at best.
+    /// The longest packet interval of each endpoint that had audio; ideally 20.
     pub pauses_ms: Vec<f64>,
-    /// Packets that came.
+    /// Packets received.
     pub packets: u64,
-    /// Packets that were missing between those.
+    /// Packets lost, by sequence number.
     pub lost: u64,
-    /// The longest time by which the phones themselves were late. That much of a pause may be theirs.
+    /// The generator's own worst scheduling lag, which may account for part of a gap.
     pub late: Duration,
 }
 
 pub(super) enum Order {
-    /// One more end sends, to this address.
+    /// Starts an endpoint that sends to this address.
     Add(SocketAddr),
-    /// The end that sends to this address stops.
+    /// Stops the endpoint that sends to this address.
     Remove(SocketAddr),
     Report(Sender<Heard>),
     Stop,
@@ -59,16 +59,16 @@ struct End {
     to: SocketAddr,
     is_sending: bool,
     sent: u32,
-    /// The last of its packets that came back: its number, and when, in ms since the start.
+    /// The counter of its last received packet, and the arrival time in ms since the start.
     last: Option<(u16, u64)>,
-    /// The longest pause since the last report, if a packet has come.
+    /// The longest gap since the last report; `None` without packets.
     pause_ms: Option<u64>,
 }
 
 struct Sound {
     cipher: Option<fn() -> Encrypt>,
     by_address: BTreeMap<SocketAddr, usize>,
-    /// For a server that sends from another IP address than that in its SDP.
+    /// For a server that sends from a different IP address than the one in its SDP.
     by_port: BTreeMap<u16, usize>,
     socket: UdpSocket,
     packet: Vec<u8>,
@@ -80,7 +80,7 @@ struct Sound {
 pub(super) fn start(address: SocketAddr, cipher: Option<fn() -> Encrypt>) -> (Sender<Order>, JoinHandle<()>) {
     let socket = UdpSocket::bind(address).expect("the port is free");
     socket.set_nonblocking(true).expect("any socket can");
-    // Only root may exceed the limit of the machine.
+    // Only root may exceed the system's buffer limit.
     setsockopt(&socket, sockopt::RcvBufForce, &BUFFER_BYTES)
         .or_else(|_| setsockopt(&socket, sockopt::RcvBuf, &BUFFER_BYTES))
         .expect("the kernel gives as much as it may");
@@ -149,14 +149,14 @@ impl Sound {
             return;
         }
         end.sent += 1;
-        // Byte by byte, since copying slices takes many times as long in a program that is not optimised.
+        // Byte by byte, since slice copies are many times slower in a debug build.
         let time = end.sent.wrapping_mul(SAMPLES);
         [_, _, packet[2], packet[3]] = end.sent.to_be_bytes();
         [packet[4], packet[5], packet[6], packet[7]] = time.to_be_bytes();
         [packet[10], packet[11]] = (index as u16 + 1).to_be_bytes();
         [packet[HEADER + 2], packet[HEADER + 3]] = (index as u16).to_be_bytes();
         [packet[HEADER + 4], packet[HEADER + 5]] = [packet[2], packet[3]];
-        // A packet that is not sent counts as lost.
+        // A failed send counts as packet loss.
         let _ = if let Some(encrypt) = &mut end.encrypt {
             let mut encrypted = [0; 256];
             encrypted[..packet.len()].copy_from_slice(packet);
@@ -188,7 +188,7 @@ impl Sound {
             if let Some((last, at_ms)) = end.last {
                 let missing = number.wrapping_sub(last).wrapping_sub(1);
                 if missing > u16::MAX / 2 {
-                    // It was doubled or overtaken.
+                    // Duplicated or reordered.
                     continue;
                 }
                 self.heard.lost += u64::from(missing);

@@ -138,7 +138,7 @@ impl<'p> Callers<'p> {
     }
 }
 
-/// Plays the callees and sends the ACKs, until the callers drop the socket. Passes on INVITEs and final responses.
+/// Acts as the callees and sends the ACKs, until the callers drop the socket. Forwards INVITEs and final responses.
 fn respond(socket: &Weak<UdpSocket>, callers: &Sender<(Message, Instant)>) {
     let mut buffer = [0; 8_192];
     while let Some(socket) = socket.upgrade() {

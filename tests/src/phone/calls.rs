@@ -1,4 +1,4 @@
-//! One call, as a test phone sees it.
+//! Per-call state of a test phone.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -11,13 +11,13 @@ use crate::rtp::Audio;
 /// The state of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
-    /// INVITE sent, and no response but 100.
+    /// INVITE sent, with no response other than 100.
     Calling,
-    /// 180 or 183 received, or the phone itself rings.
+    /// 180 or 183 received, or an incoming call is ringing.
     Ringing,
     /// Answered.
     Up,
-    /// Over.
+    /// Terminated.
     Ended,
 }
 
@@ -36,69 +36,69 @@ pub struct View {
     pub status: Option<u16>,
     /// True if the other end hung up.
     pub ended_by_peer: bool,
-    /// How many BYEs the other end has sent, without repetitions.
+    /// The number of BYEs received, excluding retransmissions.
     pub byes: usize,
     /// The time and sender of each.
     pub byes_from: Vec<(Instant, SocketAddr)>,
-    /// Statuses reported on the transfers that this phone asked for, by the number of the NOTIFY.
+    /// The statuses reported for this phone's REFERs, by NOTIFY CSeq.
     pub reports: BTreeMap<u32, u16>,
-    /// The party with whom the phone is connected, as the last UPDATE named it.
+    /// The connected party, from the last UPDATE's P-Asserted-Identity.
     pub connected: Option<String>,
-    /// When the call began.
+    /// When the call started.
     pub began: Instant,
     /// When it was answered.
     pub answered: Option<Instant>,
     /// When it ended.
     pub ended: Option<Instant>,
-    /// The direction that the other end last gave for itself in SDP.
+    /// The direction attribute of the peer's last SDP.
     pub peer_direction: &'static str,
-    /// The address to which the other end wants its audio.
+    /// The peer's RTP address.
     pub peer_audio: Option<SocketAddr>,
 }
 
-/// The state behind a [`View`].
+/// The dialog state behind a [`CallView`].
 pub(super) struct Record {
     pub view: View,
     pub audio: Arc<Audio>,
     pub server: SocketAddr,
     /// Request-URI for requests within the dialog (the Contact of the other end).
     pub target: String,
-    /// Our From (To for an incoming call), with tag.
+    /// Our name-addr with tag: From of an outgoing call, To of an incoming one.
     pub own: String,
-    /// The other end's address, with its tag once that is known.
+    /// The peer's name-addr, with its tag once known.
     pub other: String,
     pub cseq: u32,
-    /// Our last INVITE, needed for CANCEL, for ACK and for the second attempt with a digest.
+    /// Our last INVITE, needed for CANCEL, ACK and the authenticated retry.
     pub invite: Option<Message>,
     pub authorized: bool,
     pub cancelled: bool,
     /// Our own direction, for SDP.
     pub direction: &'static str,
-    /// Our direction before a re-INVITE that is not answered yet.
+    /// The direction to restore if the pending re-INVITE fails.
     pub direction_before: &'static str,
     pub sdp_version: u32,
-    /// The INVITE and dialog whose SDP answer has been taken.
+    /// The CSeq and To tag of the last SDP answer applied.
     pub heard: Option<(Option<u32>, Option<String>)>,
     /// The INVITE received, and our last response to it.
     pub request: Option<Message>,
     pub response: Option<Vec<u8>>,
-    /// The message with which the other end set up the call.
+    /// The INVITE or final response with which the peer set up the call.
     pub peer_message: Message,
-    /// The transactions of the BYEs received.
+    /// The Via branches of the BYEs received.
     pub byes: BTreeSet<String>,
-    /// Repetitions of our INVITE, or of our 200 until the ACK.
+    /// Retransmits our INVITE, or our 200 until the ACK.
     pub repeat: Option<Repeat>,
-    /// Repetitions of our BYE until its answer.
+    /// Retransmits our BYE until its final response.
     pub farewell: Option<Repeat>,
-    /// When the policy answers the call and hangs up.
+    /// When the policy answers the call.
     pub answer_at: Option<Instant>,
-    /// When a re-INVITE is to be accepted.
+    /// When to accept the pending re-INVITE.
     pub change_at: Option<Instant>,
     pub hang_up_at: Option<Instant>,
     pub talk: Option<Duration>,
 }
 
-/// A message that is repeated at doubling intervals (RFC 3261 timers A and G).
+/// A message retransmitted with exponential backoff (RFC 3261 timers A and G).
 pub(super) struct Repeat {
     pub bytes: Vec<u8>,
     pub to: SocketAddr,
@@ -112,7 +112,7 @@ const T1: Duration = Duration::from_millis(500);
 const T2: Duration = Duration::from_secs(4);
 
 impl Repeat {
-    /// The first repetition is due after T1.
+    /// The first retransmission is due after T1.
     pub fn new(bytes: Vec<u8>, to: SocketAddr) -> Self {
         Self { bytes, to, at: Instant::now() + T1, interval: T1 }
     }
@@ -129,7 +129,7 @@ impl Repeat {
 }
 
 impl Record {
-    /// A call that begins now.
+    /// A call that starts now.
     pub fn new(audio: Arc<Audio>, server: SocketAddr, peer: String, incoming: bool) -> Self {
         Self {
             view: View {
@@ -175,15 +175,14 @@ impl Record {
         }
     }
 
-    /// Takes the other end's tag from a provisional response: transfers may name the early dialog.
+    /// Stores the peer's tag from a provisional response, since a transfer may refer to the early dialog.
     pub fn begin_dialog(&mut self, response: &Message) {
         if response.tag("To").is_some() {
             self.other = response.header("To").unwrap_or_default().to_owned();
         }
     }
 
-    /// Takes in a request that changes nothing: an UPDATE that names the other party, or a report on
-    /// a transfer.
+    /// Handles an informational request: a connected-party UPDATE or a transfer NOTIFY.
     pub fn take_in(&mut self, request: &Message) {
         match request.header("P-Asserted-Identity") {
             Some(party) => self.view.connected = Some(party.to_owned()),
@@ -191,14 +190,14 @@ impl Record {
         }
     }
 
-    /// Takes in a report on a transfer (RFC 3515 §2.4.5).
+    /// Records the status in a transfer NOTIFY (RFC 3515 §2.4.5).
     fn take_report(&mut self, notify: &Message) {
         let number = notify.cseq().map(|(number, _)| number);
         let status = Message::new(notify.body.clone()).status();
         self.view.reports.extend(number.zip(status));
     }
 
-    /// Takes over the SDP of the other end, if the message has one.
+    /// Applies the peer's SDP, if the message has one.
     pub fn hear(&mut self, message: &Message) {
         if let Some((address, direction)) = super::message::audio_of(&message.body) {
             self.audio.agree(&message.body);
@@ -211,8 +210,8 @@ impl Record {
         }
     }
 
-    /// The same for a response to our INVITE. Only the first SDP in a dialog counts; later ones are
-    /// ignored (RFC 3261 §13.2.1).
+    /// Applies the SDP in a response to our INVITE. Only the first in a dialog counts; later ones are ignored (RFC 3261
+    /// §13.2.1).
     pub fn hear_once(&mut self, response: &Message) {
         if response.body.is_empty() {
             return;
@@ -224,7 +223,7 @@ impl Record {
         }
     }
 
-    /// Sends audio if both ends want that.
+    /// Sends audio if the negotiated directions allow it.
     pub fn connect_audio(&self) {
         self.audio.set_remote(self.view.peer_audio);
         let wanted = matches!(self.view.peer_direction, "sendrecv" | "recvonly") && self.direction == "sendrecv";
@@ -243,7 +242,7 @@ impl Record {
         self.connect_audio();
     }
 
-    /// Marks the call as over.
+    /// Marks the call as ended.
     pub fn end(&mut self, status: Option<u16>, by_peer: bool) {
         if self.view.phase == Phase::Ended {
             return;

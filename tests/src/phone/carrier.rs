@@ -1,8 +1,8 @@
-//! A carrier that wants a registration and challenges every request (RFC 3261 §10.3, §22).
+//! A mock carrier that requires registration and challenges every request (RFC 3261 §10.3, §22).
 //!
-//! Its registrar keeps contacts as registrars do: it refuses numbers that do not rise, and forgets
-//! what is not refreshed. Calls to it are answered at once. Calls from it go to the registered
-//! contact from another of its addresses, with the number in To only.
+//! Its registrar rejects CSeq numbers that do not increase, and expires bindings that are not refreshed. Calls to it
+//! are answered immediately. Calls from it go to the registered contact from a different source address, with the
+//! number only in To.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -18,39 +18,39 @@ use super::{Call, Login, Phase, Phone};
 /// The realm of all challenges.
 const REALM: &str = "lines.invalid";
 
-/// A call that the carrier was sent.
+/// A call received by the carrier.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Taken {
     /// The number in the Request-URI.
     pub number: String,
     /// The caller's address in From.
     pub from: String,
-    /// The one in P-Asserted-Identity; empty without it.
+    /// The URI in P-Asserted-Identity; empty if absent.
     pub identity: String,
-    /// The exchange has hung up.
+    /// Whether the PBX has hung up.
     pub ended: bool,
 }
 
-/// A contact that an exchange has registered.
+/// A binding registered by the PBX.
 #[derive(Clone, Debug)]
 pub struct Contact {
     /// Its URI.
     pub uri: String,
-    /// When it is forgotten.
+    /// When it expires.
     pub until: Instant,
 }
 
 #[derive(Default)]
 struct State {
-    /// Lifetime granted, s; longer wishes are shortened.
+    /// The longest expiry granted, in seconds.
     expires_s: u64,
     contacts: Vec<Contact>,
-    /// The highest number of each Call-ID.
+    /// The last CSeq of each Call-ID.
     numbers: BTreeMap<String, u32>,
-    /// REGISTER requests that were carried out, and the time of the last one.
+    /// The number of successful REGISTER requests.
     registered: usize,
     registered_at: Option<Instant>,
-    /// Nonces in use, each for one request.
+    /// Outstanding single-use nonces.
     nonces: BTreeSet<String>,
     calls: BTreeMap<String, Taken>,
     /// The last response to each transaction.
@@ -58,7 +58,7 @@ struct State {
     wrong: Vec<String>,
 }
 
-/// The carrier. It stops when dropped.
+/// The mock carrier, stopped on drop.
 pub struct Carrier {
     _phone: Phone,
     service: Arc<Service>,
@@ -71,7 +71,7 @@ struct Service {
 }
 
 impl Carrier {
-    /// Begins to serve one account at `address`. Registrations last `expires_s` at most.
+    /// Starts serving one account at `address`. Registrations last at most `expires_s`.
     pub fn start(address: SocketAddr, (user, password): (&str, &str), expires_s: u64) -> Self {
         let service = Arc::new(Service {
             address,
@@ -87,7 +87,7 @@ impl Carrier {
         self.service.lock()
     }
 
-    /// The contacts registered now.
+    /// The currently registered contacts.
     pub fn contacts(&self) -> Vec<String> {
         let now = Instant::now();
         let mut state = self.lock();
@@ -96,22 +96,22 @@ impl Carrier {
         contacts.map(|contact| contact.uri.clone()).collect()
     }
 
-    /// How many REGISTER requests were carried out.
+    /// The number of successful REGISTER requests.
     pub fn registered(&self) -> usize {
         self.lock().registered
     }
 
-    /// When the last REGISTER request was carried out.
+    /// When the last REGISTER succeeded.
     pub fn registered_at(&self) -> Option<Instant> {
         self.lock().registered_at
     }
 
-    /// Calls that the exchange has made so far.
+    /// The calls received from the PBX so far.
     pub fn calls(&self) -> Vec<Taken> {
         self.lock().calls.values().cloned().collect()
     }
 
-    /// Requests that broke a rule, such as a number that did not rise.
+    /// Protocol violations so far, such as a CSeq that did not increase.
     pub fn wrong(&self) -> Vec<String> {
         self.lock().wrong.clone()
     }
@@ -121,8 +121,8 @@ impl Carrier {
         password.clone_into(&mut lock(&self.service.login).password);
     }
 
-    /// Calls a number at the contact registered last, from another address of the carrier, and hangs up once it is
-    /// answered. Returns the final status, `None` without one.
+    /// Calls `number` at the most recently registered contact, from the address `from`, and hangs up once answered.
+    /// Returns the final status, or `None` on timeout.
     pub fn call(&self, from: IpAddr, number: &str, within: Duration) -> Option<u16> {
         let (contact, domain) = (self.contacts().pop()?, self.service.address);
         let (caller, called) = (format!("<sip:+4930555001@{domain}>;tag=c"), format!("<sip:{number}@{domain}>"));
@@ -179,7 +179,7 @@ impl Service {
         answer(request, status).with(header, value)
     }
 
-    /// True for the right answer to a challenge that was not answered before.
+    /// Whether the request has a valid digest response for an unused nonce.
     fn is_authorized(&self, request: &Message, method: &str) -> bool {
         let given = request.header("Authorization");
         let Some(given) = given.or(request.header("Proxy-Authorization")) else {
@@ -246,7 +246,7 @@ impl Service {
     }
 }
 
-/// A response with the headers that are copied from the request (RFC 3261 §8.2.6).
+/// A response with the headers copied from the request (RFC 3261 §8.2.6), and a To tag.
 pub fn answer(request: &Message, status: u16) -> Message {
     let mut response = Message::new(format!("SIP/2.0 {status} Answer"));
     for name in ["Via", "Record-Route", "From", "To", "Call-ID", "CSeq"] {

@@ -1,4 +1,4 @@
-//! The inside of a test phone: its socket, its thread, its transactions.
+//! A test phone's internals: its socket, thread and transactions.
 
 mod requests;
 
@@ -15,47 +15,47 @@ use super::message::{Algorithm, Login, Message, address_of, authorization, respo
 use crate::poll::{DEADLINE, within_time};
 use crate::rtp::{Audio, Light};
 
-/// Like many phones, it waits this long after a server has refused its TCP connection.
+/// Like many real phones, it backs off this long after a refused TCP connection.
 const REFUSED_BACKOFF: Duration = Duration::from_secs(30);
 /// The largest datagram accepted.
 const DATAGRAM_MAX: usize = 65_535;
 
-/// The behaviour of a phone for incoming calls.
+/// How a phone handles incoming calls.
 #[derive(Clone, Copy, Debug)]
 pub enum Policy {
-    /// Rings until the test answers or refuses.
+    /// Rings until the test answers or rejects.
     Ring,
-    /// The same, and the caller hears the phone's tone meanwhile (180, then 183 with SDP).
+    /// Rings with its tone as early media (180, then 183 with SDP).
     EarlyMedia,
-    /// Answers after a while. Hangs up after `talk`, or waits for the other end to do so.
+    /// Answers after a delay. Hangs up after `talk_time`, or else waits for the peer's BYE.
     Answer {
         /// From ringing to answer.
         after: Duration,
         /// From answer to BYE.
         talk: Option<Duration>,
     },
-    /// Refuses with a status.
+    /// Rejects with this status.
     Refuse(u16),
-    /// Sends the caller on to this number (302).
+    /// Redirects the caller to this number (302).
     Moved(&'static str),
-    /// Rings, and is busy while it has a call.
+    /// Rings, but returns busy during a call.
     OneLine,
-    /// Sends nothing at all, like a phone without power.
+    /// Never responds, like a powered-off phone.
     Silent,
-    /// Rings, and answers at the moment when a CANCEL arrives, so that the two cross.
+    /// Rings, and answers when a CANCEL arrives, so that the 200 and the CANCEL cross.
     Cross,
 }
 
-/// The behaviour of a phone for re-INVITEs.
+/// How a phone handles re-INVITEs.
 #[derive(Clone, Copy, Debug)]
 pub enum Changes {
     /// Accepts them.
     Taken,
-    /// Refuses this many with a status, and accepts later ones.
+    /// Rejects this many with the status, and accepts later ones.
     Refused(u16, usize),
-    /// Accepts one after this time, and refuses others until then (RFC 3261 §14.2).
+    /// Accepts after this delay, and rejects overlapping ones meanwhile (RFC 3261 §14.2).
     Slow(Duration),
-    /// Does not receive them, as if behind a firewall.
+    /// Ignores them, as if a firewall dropped them.
     Unheard,
 }
 
@@ -69,13 +69,13 @@ pub(super) struct State {
     pub closed: bool,
     pub policy: Policy,
     pub changes: Changes,
-    /// Re-INVITEs received, without repetitions.
+    /// Re-INVITEs received, excluding retransmissions.
     pub changes_seen: usize,
-    /// OPTIONS that were answered.
+    /// OPTIONS requests answered.
     pub options_seen: usize,
     pub order: Vec<String>,
     calls: BTreeMap<String, Record>,
-    /// Responses to requests outside of calls and to BYE, INFO and CANCEL, by branch.
+    /// Final responses to non-INVITE requests, by branch.
     answers: BTreeMap<String, Message>,
 }
 
@@ -83,7 +83,7 @@ pub(super) struct Core {
     link: Link,
     pub local: SocketAddr,
     pub user: String,
-    /// Names the server in requests; until it is set, the server's address does.
+    /// The host part of request URIs; the server's address if unset.
     pub domain: OnceLock<String>,
     login: Login,
     pub tone_hz: u32,
@@ -178,7 +178,8 @@ impl Core {
         }
     }
 
-    /// Sends no keep-alives, so it notices a lost connection only when the kernel reports it. Then it registers anew.
+    /// Sends no keep-alives, so it notices a lost connection only when the kernel reports it. It then reconnects and
+    /// re-registers.
     fn run_tcp(self: Arc<Self>, server: SocketAddr) {
         let Link::Tcp(writer) = &self.link else {
             return;
@@ -227,7 +228,7 @@ impl Core {
         matches!(self.link, Link::Tcp(_))
     }
 
-    /// A number that is unique within the phone, for tags, branches and Call-IDs.
+    /// A token that is unique within the phone, for tags, branches and Call-IDs.
     fn unique(&self) -> String {
         let serial = self.serial.fetch_add(1, Ordering::Relaxed);
         let nanos = std::time::UNIX_EPOCH.elapsed().map_or(0, |since| since.as_nanos());
@@ -248,7 +249,7 @@ impl Core {
         format!("<sip:{}@{}{transport}>", self.user, self.local)
     }
 
-    /// The name that this phone has for its server: a domain, or the address.
+    /// The host part for URIs: the domain if set, otherwise the server's address.
     pub fn host(&self, server: SocketAddr) -> String {
         let domain = self.domain.get().cloned();
         domain.unwrap_or_else(|| match server.ip() {
@@ -257,9 +258,9 @@ impl Core {
         })
     }
 
-    /// A request outside of any dialog.
+    /// An out-of-dialog request.
     pub fn request(&self, method: &str, uri: &str, server: SocketAddr) -> Message {
-        // A phone without an account writes its own address into From.
+        // A phone without an account puts its own address in From.
         let own = if self.login.password.is_empty() {
             format!("<sip:{}@{}>", self.user, self.local)
         } else {
@@ -277,7 +278,7 @@ impl Core {
             .with("User-Agent", "test phone")
     }
 
-    /// Sends a request, repeats it, and waits for the final response.
+    /// Sends a request with retransmissions, and waits for the final response.
     pub fn exchange(&self, request: Message, to: SocketAddr, within: Duration) -> Option<Message> {
         let branch = request.branch()?;
         let bytes = request.bytes();
@@ -297,7 +298,7 @@ impl Core {
         self.register_as(server, &headers, within)
     }
 
-    /// The same request with an answer to the challenge, a new branch and the next CSeq.
+    /// Rebuilds the request with digest credentials, a new branch and the next CSeq.
     fn authorize(&self, mut request: Message, challenged: &Message) -> Option<Message> {
         let (challenge, name) = match challenged.status()? {
             407 => ("Proxy-Authenticate", "Proxy-Authorization"),
@@ -329,7 +330,7 @@ impl Core {
         self.invite_uri(server, format!("sip:{number}@{}", self.host(server)), number, headers)
     }
 
-    /// The same with any Request-URI.
+    /// As [`Self::invite`], with an arbitrary Request-URI.
     pub fn invite_uri(&self, server: SocketAddr, uri: String, number: &str, headers: &[(&str, &str)]) -> String {
         let audio = self.audio_at(self.local.ip());
         let mut record = Record::new(audio, server, number.to_owned(), false);
@@ -432,7 +433,7 @@ impl Core {
         }
     }
 
-    /// Sends a response to the INVITE received, with our tag and Contact.
+    /// Responds to the received INVITE, with our tag and Contact.
     fn respond_invite(&self, record: &mut Record, status: u16) {
         let Some(request) = record.request.clone() else {
             return;
@@ -535,7 +536,7 @@ impl Core {
             }
             return;
         }
-        // A refusal that comes after the answer is dropped (RFC 6026 §7.2). A node that stood still may send one.
+        // Drop a non-2xx that follows the 2xx (RFC 6026 §7.2). A node that was stalled may send one.
         let before = &record.peer_message;
         let is_taken = before.status().is_some_and(|status| status / 100 == 2);
         if status >= 300 && is_taken && before.cseq() == response.cseq() {
@@ -543,7 +544,7 @@ impl Core {
         }
         self.acknowledge(record, &invite, response, status);
         if record.view.phase == Phase::Ended {
-            // An end that has hung up ignores further messages of the dialog (§15.1.1).
+            // After hanging up, ignore further messages in the dialog (§15.1.1).
             return;
         }
         let repeated = record.peer_message.bytes() == response.bytes();
@@ -576,7 +577,7 @@ impl Core {
             record.hear_once(response);
             record.up();
             if record.cancelled {
-                // The answer and our CANCEL have crossed (§9.1, §15).
+                // The 200 crossed our CANCEL (§9.1, §15).
                 let call_id = response.call_id();
                 self.bye(record, &call_id);
             }
@@ -592,8 +593,8 @@ impl Core {
             return;
         }
         let number = invite.cseq().map_or(1, |(number, _)| number);
-        // The ACK for a 2xx is a transaction of its own and goes to the Contact (§13.2.2.4). For
-        // other responses it belongs to the INVITE's transaction (§17.1.1.3).
+        // The ACK for a 2xx is a separate transaction and goes to the Contact (§13.2.2.4). For other responses it
+        // belongs to the INVITE transaction (§17.1.1.3).
         let (uri, via, to) = if status < 300 {
             let target = response.header("Contact").map_or(record.target.clone(), uri_of);
             let to = address_of(&target).unwrap_or(record.server);
@@ -778,7 +779,7 @@ impl Core {
         record.hear(&request);
         record.direction = match record.view.peer_direction {
             "sendonly" => "recvonly",
-            // An end that we have put on hold offers no more than that.
+            // Mirror the direction of the offer.
             "recvonly" => "sendonly",
             "inactive" => "inactive",
             _ => "sendrecv",

@@ -9,27 +9,27 @@ use super::message::{Message, response_to, uri_of};
 use super::{Login, Phone};
 use crate::poll::{DEADLINE, within_time};
 
-/// The state of a lamp.
+/// The state shown by a BLF key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Light {
-    /// Off: the colleague is free.
+    /// The extension is idle.
     Free,
-    /// The colleague's phone rings.
+    /// The extension is ringing.
     Rings,
-    /// The colleague talks.
+    /// The extension is in a call.
     Talks,
 }
 
-/// A report that the phone was sent.
+/// A received NOTIFY.
 #[derive(Clone, Debug)]
 pub struct Report {
-    /// When it came.
+    /// When it arrived.
     pub at: Instant,
     /// The NOTIFY.
     pub message: Message,
 }
 
-/// A phone with one lamp.
+/// A phone with one BLF key.
 pub struct Lamp {
     phone: Phone,
     server: SocketAddr,
@@ -44,7 +44,7 @@ struct Inbox {
 }
 
 impl Lamp {
-    /// A phone of an extension at `address`, to be served by `server`.
+    /// A phone at `address` that subscribes through `server`.
     pub fn new(address: IpAddr, login: Login, server: SocketAddr) -> Self {
         let phone = Phone::with_login(address, &login.name.clone(), login);
         let inbox = Arc::new(Mutex::new(Inbox { reports: Vec::new(), status: 200 }));
@@ -83,15 +83,15 @@ impl Lamp {
         response
     }
 
-    /// Sets the status with which it answers NOTIFYs.
+    /// Sets the status with which it responds to NOTIFYs.
     pub fn answer_with(&self, status: u16) {
         lock(&self.inbox).status = status;
     }
 
-    /// The NOTIFYs so far, without retransmissions.
+    /// The NOTIFYs so far, excluding retransmissions.
     ///
     /// # Panics
-    /// If those of a dialog are out of order.
+    /// If they are out of order within a dialog.
     pub fn reports(&self) -> Vec<Report> {
         let reports = lock(&self.inbox).reports.clone();
         let numbers = |of: &Message| (of.cseq().map(|(number, _)| number), version(of));
@@ -103,18 +103,18 @@ impl Lamp {
         reports
     }
 
-    /// Waits for a report that satisfies `fits`, skipping the first `from`.
+    /// Waits for a NOTIFY that satisfies `predicate`, skipping the first `skip`.
     pub fn wait(&self, from: usize, within: Duration, fits: impl Fn(&Message) -> bool) -> Option<Report> {
         within_time(within, || self.reports().into_iter().skip(from).find(|report| fits(&report.message)))
     }
 
-    /// Waits until the lamp shows this. Returns the report that said so.
+    /// Waits until the latest NOTIFY has this state, and returns it.
     pub fn shows(&self, wanted: Light, within: Duration) -> Option<Report> {
         within_time(within, || self.reports().pop().filter(|last| light(&last.message) == wanted))
     }
 }
 
-/// The state of a lamp after this report.
+/// The BLF state in a NOTIFY's body.
 pub fn light(report: &Message) -> Light {
     match &report.body {
         body if body.contains("<state>confirmed</state>") => Light::Talks,
@@ -123,7 +123,7 @@ pub fn light(report: &Message) -> Light {
     }
 }
 
-/// The version of a report's document.
+/// The version of a NOTIFY's dialog-info document.
 fn version(report: &Message) -> Option<u32> {
     let (_, rest) = report.body.split_once("<dialog-info ")?;
     attribute(rest, "version")?.parse().ok()

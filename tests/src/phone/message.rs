@@ -1,4 +1,4 @@
-//! SIP messages of the test phones: a simple parser and writer for text (RFC 3261 §7).
+//! A simple text parser and serialiser for the test phones' SIP messages (RFC 3261 §7).
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -50,7 +50,7 @@ impl Message {
         self
     }
 
-    /// Adds these headers, in place of any with the same names.
+    /// Adds these headers, replacing any with the same names.
     #[must_use]
     pub fn overriding(mut self, headers: &[(&str, &str)]) -> Self {
         self.headers.retain(|(name, _)| headers.iter().all(|(given, _)| given != name));
@@ -164,12 +164,12 @@ pub fn address_of(uri: &str) -> Option<SocketAddr> {
     host.parse().ok().or_else(|| format!("{host}:5060").parse().ok())
 }
 
-/// The kind of an address, as SDP names it.
+/// The SDP address type.
 fn family(ip: IpAddr) -> &'static str {
     if ip.is_ipv4() { "IP4" } else { "IP6" }
 }
 
-/// The address to which an SDP wants everything sent; `None` if it is not of the kind that is said.
+/// The SDP connection address; `None` if it does not match its declared address type.
 fn host_in(sdp: &str) -> Option<IpAddr> {
     let mut lines = sdp.lines();
     let line = lines.find_map(|line| line.strip_prefix("c=IN "))?;
@@ -178,7 +178,7 @@ fn host_in(sdp: &str) -> Option<IpAddr> {
     (family(address) == kind).then_some(address)
 }
 
-/// The SDP of a phone: G.711 and telephone events.
+/// A phone's SDP: G.711 and telephone events.
 pub fn description(ip: IpAddr, port: u16, direction: &str, version: u32) -> String {
     let kind = family(ip);
     format!(
@@ -189,7 +189,7 @@ pub fn description(ip: IpAddr, port: u16, direction: &str, version: u32) -> Stri
     )
 }
 
-/// The SDP of a phone that has fax in the place of sound (ITU-T T.38).
+/// A phone's SDP for T.38 fax.
 pub fn fax_description(own: SocketAddr, version: u32) -> String {
     let (ip, port) = (own.ip(), own.port());
     let kind = family(ip);
@@ -201,7 +201,7 @@ pub fn fax_description(own: SocketAddr, version: u32) -> String {
     )
 }
 
-/// The address in an SDP to which fax is to be sent.
+/// The address of an SDP's T.38 stream.
 pub fn fax_of(sdp: &str) -> Option<SocketAddr> {
     let line = |prefix: &str| sdp.lines().find_map(|line| line.strip_prefix(prefix));
     let address = host_in(sdp)?;
@@ -209,7 +209,7 @@ pub fn fax_of(sdp: &str) -> Option<SocketAddr> {
     Some(SocketAddr::new(address, port))
 }
 
-/// The address in an SDP to which audio is to be sent, and its direction.
+/// The address and direction of an SDP's audio stream.
 pub fn audio_of(sdp: &str) -> Option<(SocketAddr, &'static str)> {
     let line = |prefix: &str| sdp.lines().find_map(|line| line.strip_prefix(prefix));
     let address = host_in(sdp)?;
@@ -221,7 +221,7 @@ pub fn audio_of(sdp: &str) -> Option<(SocketAddr, &'static str)> {
     Some((SocketAddr::new(address, port), direction))
 }
 
-/// A hash algorithm for digest answers (RFC 8760 §2.1).
+/// A digest hash algorithm (RFC 8760 §2.1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Algorithm {
     /// `MD5`.
@@ -246,29 +246,29 @@ impl Algorithm {
     }
 }
 
-/// The name and password that answer challenges.
+/// Digest credentials.
 #[derive(Clone, Debug)]
 pub struct Login {
-    /// The name.
+    /// The digest username.
     pub name: String,
     /// The password.
     pub password: String,
 }
 
 impl Login {
-    /// A login.
+    /// Creates credentials.
     pub fn new(name: &str, password: &str) -> Self {
         Self { name: name.to_owned(), password: password.to_owned() }
     }
 
-    /// Both, as [`authorization`] takes them.
+    /// The username and password, as [`authorization`] takes them.
     pub fn pair(&self) -> (&str, &str) {
         (&self.name, &self.password)
     }
 }
 
-/// The answer to a challenge with one of the `known` algorithms (RFC 3261 §22, RFC 2617 with
-/// `qop=auth`, RFC 8760).
+/// The Authorization header value for a challenge that uses one of the `supported` algorithms (RFC 3261 §22, RFC 2617
+/// with `qop=auth`, RFC 8760).
 pub fn authorization(
     challenge: &str,
     known: &[Algorithm],
@@ -315,7 +315,7 @@ pub fn same_transaction(invite: &Message, cancel: &Message) -> bool {
     invite.branch() == cancel.branch() && sent_by(invite) == sent_by(cancel)
 }
 
-/// A response with the headers that are copied from the request (RFC 3261 §8.2.6).
+/// A response with the headers copied from the request (RFC 3261 §8.2.6).
 pub fn response_to(request: &Message, status: u16) -> Message {
     let reason = match status {
         100 => "Trying",
@@ -379,8 +379,7 @@ mod tests {
 
     #[test]
     fn the_digest_example_of_rfc_2617() {
-        // The example of §3.5 has a fixed cnonce. So the older form is checked, against the rule of
-        // RFC 2069.
+        // The example in §3.5 has a fixed cnonce, so check the older RFC 2069 form instead.
         let value = authorization(
             "Digest realm=\"testrealm@host.com\", nonce=\"dcd98b7102dd2f0e8b11d0f600bfb0c093\"",
             &[Algorithm::Md5],

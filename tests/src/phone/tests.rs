@@ -1,4 +1,4 @@
-//! Two test phones against each other, without an exchange between them.
+//! Back-to-back tests of two phones, without a PBX.
 
 use super::*;
 

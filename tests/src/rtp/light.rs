@@ -1,8 +1,7 @@
-//! The audio of hundreds of calls for little processor time, so that a measurement sees the exchange and
-//! not its phones.
+//! Low-CPU RTP for hundreds of calls, so that a benchmark measures the PBX and not its phones.
 //!
-//! One thread sends for all calls, each at its own moment of the 20 ms. It sends the same sound again
-//! and again, and only counts what arrives: every 100 ms, so that times of arrival have to come from a capture.
+//! One thread sends for all calls, each in its own slot of the 20 ms packet time. It repeats one payload and only
+//! counts what arrives. It reads every 100 ms, so arrival times must come from a capture.
 
 use std::net::UdpSocket;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -14,22 +13,21 @@ use super::{PACKET_TIME, SAMPLES, Shared};
 use crate::light_talks::Encrypt;
 use crate::{g711, tone};
 
-/// The moments of the 20 ms at which packets are sent.
+/// Send slots per 20 ms packet time.
 const MOMENTS: u32 = 10;
-/// A socket is read after this many packets were sent.
+/// Each socket is drained once per this many sent packets.
 const READ_EVERY: u16 = 5;
-/// A tone with whole periods in one packet.
+/// A frequency with a whole number of periods per packet.
 const TONE_HZ: u32 = 400;
 const HEADER_BYTES: usize = 12;
 
-/// The thread that serves such calls. It ends when all clones are dropped, and its calls have ended.
+/// A handle to the shared RTP thread, which exits once all clones are dropped and its calls have ended.
 #[derive(Clone)]
 pub struct Light {
     ends: Sender<End>,
     pub(super) srtp: Option<Srtp>,
 }
 
-/// One end of a call.
 struct End {
     socket: UdpSocket,
     shared: Arc<Mutex<Shared>>,
@@ -47,7 +45,7 @@ impl Light {
         Self { ends: new, srtp: None }
     }
 
-    /// The same for calls that require SRTP. Every received packet is decrypted and checked.
+    /// As [`Self::start`], for calls that require SRTP. Every received packet is decrypted and checked.
     pub fn with_srtp(srtp: Srtp) -> Self {
         Self { srtp: Some(srtp), ..Self::start() }
     }
@@ -71,8 +69,8 @@ impl Light {
 }
 
 fn run(added: &Receiver<End>) {
-    // Real phones have processors of their own, and send in time however busy the exchange is. Without the right to
-    // this priority, a pause of this thread is measured as one of the exchange.
+    // Real phones have their own CPUs and send on time however busy the PBX is. Without permission to raise the
+    // priority, a stall of this thread is measured as a gap in the PBX's audio.
     let _ = rustix::process::nice(-10);
     let mut moments: Vec<Vec<End>> = (0..MOMENTS).map(|_| Vec::new()).collect();
     let mut buffer = [0; 2_048];
@@ -104,7 +102,7 @@ fn protect<'a>(packet: &'a [u8], encrypt: &mut Option<Encrypt>, buffer: &'a mut 
 }
 
 impl End {
-    /// Sends a packet, and sometimes counts those that have come. False when the audio was dropped.
+    /// Sends a packet, and periodically counts received ones. False once the `Audio` is dropped.
     fn turn(&mut self, buffer: &mut [u8]) -> bool {
         let mut state = self.shared.lock().unwrap_or_else(PoisonError::into_inner);
         self.sequence = self.sequence.wrapping_add(1);

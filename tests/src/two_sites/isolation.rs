@@ -1,4 +1,4 @@
-//! Emergency calls from a building that has only its carrier circuit left.
+//! Emergency calls from an isolated site, where only the carrier link is still up.
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -12,7 +12,7 @@ const DESK: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 75, 1, 2));
 /// The north node's own address on the carrier network.
 const FALLBACK: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 76, 1, 1));
 
-/// Isolates the north, and asserts that an emergency call and its callback have two-way audio.
+/// Isolates the north site, and asserts that an emergency call and its callback have two-way audio.
 pub fn call_emergency_service() {
     let Some(sites) = TwoSites::start() else {
         return;
@@ -46,12 +46,12 @@ pub fn call_emergency_service() {
     ringing.answer();
     assert_audio_and_hang_up(&ringing, &callback);
 
-    // Still without quorum, but now the office router reports the successor too.
+    // North still has no quorum, but the office router now also has a route to the address's new owner in the south.
     sites.network(&["north-uplink", "up"]);
     sites.network(&["await-release", &office.ip().to_string()]);
     sites.await_routes(SOUTH);
 
-    // The office router loses the successor, so the north restores the address.
+    // The office router loses its route to the new owner, so the north node restores the address.
     sites.network(&["south-session", "disable"]);
     sites.network(&["await-route", "router", &office.ip().to_string(), "1"]);
     let before = service.calls().len();
@@ -60,7 +60,7 @@ pub fn call_emergency_service() {
     received.answer();
     assert_audio_and_hang_up(&call, &received);
 
-    // The successor wins again as soon as it is reachable.
+    // The new owner takes precedence again as soon as it is reachable.
     sites.network(&["south-session", "enable"]);
     sites.network(&["await-release", &office.ip().to_string()]);
     sites.await_routes(SOUTH);

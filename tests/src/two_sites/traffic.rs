@@ -120,7 +120,7 @@ impl Traffic {
             let recording = eventually(2 * DEADLINE, "both buildings have the recording", || {
                 Some(api.get(&path).ok()?.json).filter(|recording| recording["copies"] == 2)
             });
-            // A power cut takes the audio that was not replicated yet.
+            // A power cut loses the audio that was not yet replicated.
             let with_losses = recording["length_ms"].as_u64().map(|ms| ms + 3_000);
             assert!(with_losses >= cdr["talk_ms"].as_u64(), "{recording}\n{cdr}");
         }

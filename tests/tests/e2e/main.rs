@@ -1,7 +1,7 @@
-//! Strowger as users see it: real nodes, real phones, commands and the console.
+//! End-to-end tests with real nodes, phones, CLI commands and the console.
 //!
-//! All tests are in one program, so that their clusters run in parallel: each has a network of
-//! its own, if the machine allows that (see `strowger_tests::network`).
+//! All tests are in one binary, so that their clusters run in parallel, each in its own network namespace if the
+//! machine allows it (see `strowger_tests::network`).
 
 mod acd;
 mod backup;

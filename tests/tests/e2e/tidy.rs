@@ -1,12 +1,11 @@
-//! The mechanical rules of the project: dependencies between crates, no clock where decisions
-//! are made, module headers, and documents that name only existing things.
+//! Repository lints: crate layering, determinism of replicated code, module docs, and stale references in the docs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use strowger_tests::programs::repository;
 
-/// A crate depends only on earlier tiers. So an edit of the engine rebuilds only the tiers after its own.
+/// A crate depends only on earlier tiers, so editing the engine rebuilds only the tiers after it.
 const TIERS: &[&[&str]] = &[
     &["types", "port"],
     &["api", "lease", "supervisor"],
@@ -25,14 +24,14 @@ const TIERS: &[&[&str]] = &[
     &["node"],
     &["fuzz", "kit", "sim", "tests"],
 ];
-/// The code that stands for "any code" in explanations.
+/// The placeholder error code used in examples.
 const EXAMPLE_CODE: &str = "SW0123";
-/// Calls that would let a replica decide differently from the others.
+/// APIs that could make replicas diverge.
 const BANNED_IN_CORE: &[&str] =
     &["Instant::now", "SystemTime::now", "HashMap", "HashSet", "thread_rng", "rand::", "tokio::"];
 
-/// Only these name the variants of `Stage`: the files of the stages, the row, their queries and the invariants.
-/// Everybody else asks the row or the stage, so that a new stage touches few files.
+/// The only files that may name `Stage` variants: the stages, the row, their queries and the invariants. Other code
+/// goes through methods of the row or stage, so that a new stage touches few files.
 const KNOW_STAGES: &[&str] = &[
     "/stages/",
     "actors/model/src/call/stage.rs",
@@ -43,10 +42,10 @@ const KNOW_STAGES: &[&str] = &[
     "actors/state/src/pbx/mod.rs",
 ];
 
-/// The file whose `apply` runs the rules that follow from changes, after each command.
+/// The file whose `apply` runs the reactive rules after each command.
 const ENGINE: &str = "actors/engine/src/machine.rs";
 
-/// Every file of the repository (as a relative path) that is not built or fetched.
+/// Every file in the repository, outside `.git` and `target`.
 fn files() -> Vec<PathBuf> {
     fn walk(folder: &Path, found: &mut Vec<PathBuf>) {
         let entries = std::fs::read_dir(folder).expect("a listed folder can be read");
@@ -71,7 +70,7 @@ fn relative(path: &Path) -> String {
     path.strip_prefix(repository()).expect("found below the root").display().to_string()
 }
 
-/// Files whose name ends in one of `endings`, with their text.
+/// The relative path and content of each file that ends in one of `suffixes`.
 fn texts(endings: &[&str]) -> Vec<(String, String)> {
     files()
         .into_iter()
@@ -209,7 +208,7 @@ fn only_listed_modules_bypass_the_scope() {
 
 #[test]
 fn nothing_is_left_unfinished() {
-    // Split, so that this file does not find itself.
+    // Escaped, so that this file does not match itself.
     let marks = ["TO\u{44}O", "FIX\u{4d}E", "db\u{67}!(", "unimplemente\u{64}!(", "tod\u{6f}!("];
     let mut wrong = Vec::new();
     for (path, text) in texts(&[".rs", ".sh", "Makefile", ".toml"]) {
@@ -377,12 +376,12 @@ fn every_demonstration_is_a_test() {
     }
 }
 
-/// The texts in backticks.
+/// The spans in backticks.
 fn quoted(cell: &str) -> impl Iterator<Item = &str> {
     cell.split('`').skip(1).step_by(2)
 }
 
-/// The words of a source text.
+/// The identifiers in source text.
 fn words(text: &str) -> BTreeSet<&str> {
     text.split(|c: char| !c.is_alphanumeric() && c != '_').collect()
 }
@@ -400,7 +399,7 @@ fn tables_name_code_that_exists() {
         for line in text.lines() {
             let cells: Vec<&str> = line.split('|').map(str::trim).collect();
             is_glossary = line.starts_with('|') && (is_glossary || cells.contains(&"In the code"));
-            // A file, and in the next cell its functions.
+            // A file name, followed by a cell that lists its functions.
             for pair in cells.windows(2) {
                 let file = pair[0].trim_matches('`');
                 if pair[0].len() != file.len() + 2 || !file.ends_with(".rs") || file.contains('`') {

@@ -1,9 +1,9 @@
-//! Callers who gave up and were not reached since. Supervisors see one line for each customer, and
-//! somebody calls the customer.
+//! Abandoned callers who have not been reached since. Supervisors see one row per customer, and can have them called
+//! back.
 //!
-//! Invariants: a customer has one row for each client company, however often and in whichever queues the
-//! customer gave up; the row goes with the record of the first talk, on whichever side that began; strangers,
-//! who may claim any number, neither push out nor change anybody who has proved one.
+//! Invariants: a customer has one row per client, however often and in whichever queues they abandoned; the row is
+//! removed with the CDR of their next answered call, inbound or outbound; guests, who can spoof any number, never evict
+//! or modify an authenticated caller's row.
 
 use strowger_model::acd::abandoned::AbandonedCallerRow;
 use strowger_model::acd::callback::CallbackRow;
@@ -16,7 +16,7 @@ use strowger_model::limits;
 use crate::Engine;
 
 impl Engine {
-    /// Takes in the record of a call: its caller gave up, or somebody has talked with a customer.
+    /// Updates the list from a CDR: adds an abandoned caller, or removes a customer who was reached.
     pub(crate) fn track_abandoned(&mut self, call: &CallRow, cdr: &CdrRow) {
         if cdr.answered_at.is_some() {
             self.was_reached(call, cdr);
@@ -64,7 +64,7 @@ impl Engine {
         let known = known.map(|row| row.id);
         if let Some(id) = known {
             let last_call = self.has_level(3).then_some(call.id);
-            // Somebody who only claims the number changes nothing about its owner.
+            // An unauthenticated caller ID must not modify an authenticated caller's row.
             let row = self.state.unreached.get(&id);
             let is_claim = row.is_some_and(|row| row.from.is_authenticated() && !from.is_authenticated());
             if !is_claim && let Some(row) = self.state.unreached.get_mut(&id) {
@@ -92,8 +92,8 @@ impl Engine {
         }
     }
 
-    /// Makes room for another caller: the one goes who gave up longest ago. Strangers get only the half,
-    /// and push out nobody.
+    /// Frees a slot by evicting the oldest abandoned caller. Guests are admitted only while the table is under half
+    /// full, and evict nothing.
     fn has_room_for(&mut self, from: &Caller) -> bool {
         if !from.is_authenticated() {
             return self.state.unreached.len() < limits::UNREACHED / 2;
@@ -111,7 +111,7 @@ impl Engine {
         self.state.unreached.remove_if(|_, row| row.tenant == *tenant && row.customer.as_ref() == Some(customer));
     }
 
-    /// Puts a caller who gave up among the callbacks of the queue, behind those who wait there.
+    /// Queues a callback for an abandoned caller, after the queue's existing callbacks.
     pub(crate) fn call_back_abandoned(&mut self, tenant: &TenantId, id: CallId) -> Result<(), Rejection> {
         let row = self.state.unreached.get(&id).filter(|row| row.tenant == *tenant);
         let row = row.cloned();

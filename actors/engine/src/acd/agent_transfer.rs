@@ -1,8 +1,8 @@
-//! Agents who take a queue or campaign call over from a colleague: by blind or attended transfer, after a conference,
-//! or from a parking slot. Below feature level 3, only members of the call's queue do.
+//! Agents who receive a queue or campaign call from a colleague: by blind or attended transfer, after a conference, or
+//! from a parking slot. Below feature level 3, only members of the call's queue qualify.
 //!
-//! The caller has left the queue with the first answer, and does not come to it again. But the agent serves
-//! the caller like any other of that queue: the talk and the answer count for the agent, and wrap-up follows.
+//! The caller left the queue at the first answer and does not re-enter it. The agent still handles the call like any
+//! other from that queue: the answer and talk time count for the agent, and wrap-up follows.
 
 use strowger_model::acd::agent::AgentActivity;
 use strowger_model::call::LegRole;
@@ -11,8 +11,7 @@ use strowger_model::ids::{AgentId, CallId, LegId, QueueName, TenantKey};
 use crate::Engine;
 
 impl Engine {
-    /// The caller talks with the party at this leg. If that is a signed-in agent, the agent serves the caller from
-    /// now on.
+    /// Called when the caller is connected to `far_leg`. If that is a signed-in agent, the call is assigned to them.
     pub(crate) fn assign_transferred_call(&mut self, id: CallId, far: LegId) {
         let Some((key, queue)) = self.takes_over(id, far) else {
             return;
@@ -38,22 +37,22 @@ impl Engine {
         if let Some(agent) = self.state.agents.get_mut(&key) {
             agent.activity = AgentActivity::Talking(id);
             agent.serving = queue;
-            // The agent has the own caller back, and is asked for the outcome when that talk is over.
+            // The caller is back with the same agent, who is asked for the outcome when this conversation ends.
             agent.workplace.last.take_if(|last| last.call == id);
         }
         self.record_missing_outcome(&key);
-        // The answer of an agent who was in the conference is counted already.
+        // If the agent was in the conference, the answer is already counted.
         let receiver = self.remove_receiver(id, far, talks_since);
         if receiver.is_none_or(|receiver| receiver.agent != key.1) {
             self.count_received(id, &key);
         }
     }
 
-    /// The agent who receives the caller at this leg, and the queue from which the caller came.
+    /// The agent who receives the caller on this leg, and the queue that the caller came from.
     fn takes_over(&self, id: CallId, far: LegId) -> Option<(TenantKey<AgentId>, Option<QueueName>)> {
         let call = self.state.calls.get(&id)?;
         let is_served = call.visit.is_some() || call.agent.is_some();
-        // Of several, the caller may have left, and colleagues talk on.
+        // In a conference, the customer may have left while colleagues keep talking.
         if is_served || !call.is_acd_customer(call.caller()?) {
             return None;
         }

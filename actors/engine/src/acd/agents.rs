@@ -16,7 +16,7 @@ use strowger_state::pbx::station::unknown_agent;
 use crate::Engine;
 
 impl Engine {
-    /// Signs an agent in at the given extension, else at the site's.
+    /// Signs an agent in at `extension`, or else at the agent's configured extension.
     pub(crate) fn sign_in(&mut self, key: &TenantKey<AgentId>, extension: Option<Extension>) -> Result<(), Rejection> {
         let site = self.site(&key.0).cloned();
         let spec = site.as_ref().and_then(|site| site.agents.get(&key.1));
@@ -33,6 +33,7 @@ impl Engine {
         let now = self.state.meta.now;
         let by_supervisor = self.state.batch.role == Some(Role::Supervisor);
         let seated_by_other = by_supervisor && station != spec.extension;
+        // A station's recording rule depends on who is signed in, so both the old and the new station are rechecked.
         self.recheck_station_recordings(key);
         self.leave_station(key);
         if let Some(agent) = self.state.agents.get_mut(key) {
@@ -67,7 +68,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Another agent who is signed in at this extension.
+    /// Returns another agent signed in at this extension, if any.
     fn other_at(&self, station: &TenantKey<Extension>, agent: &AgentId) -> Option<&AgentId> {
         self.state.stations.get(station).into_iter().flatten().find(|other| {
             *other != agent
@@ -75,8 +76,8 @@ impl Engine {
         })
     }
 
-    /// Signs an agent out and back to the site's extension, where the next sign-in by
-    /// feature code is expected; a live call goes on.
+    /// Signs an agent out and restores the configured extension, where the next sign-in by feature code is expected. A
+    /// call in progress continues.
     pub(crate) fn sign_out(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
         let home = self.agent_spec(key).and_then(|spec| spec.extension.clone());
         self.recheck_station_recordings(key);
@@ -101,8 +102,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Pauses an agent; takes effect after a live call. If the site lists reasons, it must be one
-    /// of them.
+    /// Pauses an agent once any call in progress ends. If the site lists pause reasons, `reason` must be one of them.
     pub(crate) fn pause(&mut self, key: &TenantKey<AgentId>, reason: String) -> Result<(), Rejection> {
         self.check_signed_in(key)?;
         let reason = self.pause_code(&key.0, reason)?;
@@ -140,8 +140,7 @@ impl Engine {
         Ok(reason)
     }
 
-    /// The reason for a pause by feature code, by its place in the site's list; a fixed word when
-    /// the site lists none.
+    /// The pause reason that a feature code selects by index into the site's list, or `phone` if the list is empty.
     pub(crate) fn pause_reason(&self, tenant: &TenantId, place: usize) -> Option<String> {
         let pauses = &self.site(tenant)?.pauses;
         if pauses.is_empty() {
@@ -150,7 +149,7 @@ impl Engine {
         pauses.get(place).map(|pause| pause.reason.clone())
     }
 
-    /// If the state shown is now a pause, its limit runs from here.
+    /// Starts the pause time limit if the reported state is now `Paused`.
     fn begin_pause(&mut self, key: &TenantKey<AgentId>) {
         self.count_agent_time(key);
         let now = self.state.meta.now;
@@ -174,7 +173,6 @@ impl Engine {
         }
     }
 
-    /// Lengthens the wrap-up under way.
     pub(crate) fn extend_wrap_up(&mut self, key: &TenantKey<AgentId>, by_ms: u64) -> Result<(), Rejection> {
         let latest = self.state.meta.now.plus(limits::WRAP_MAX_MS);
         let agent = self.state.known_agent(key)?;
@@ -223,7 +221,7 @@ impl Engine {
         }
     }
 
-    /// Keeps a waiting caller for an agent, for as long as the queue grants.
+    /// Reserves a waiting caller for an agent, for as long as the queue allows.
     pub(crate) fn set_preferred_agent(
         &mut self,
         tenant: &TenantId,
@@ -250,7 +248,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Ends a pause, wrap-up, and the time for which a failed phone is not rung.
+    /// Ends a pause, wrap-up, and the backoff for an unreachable phone.
     pub(crate) fn set_ready(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
         self.check_signed_in(key)?;
         self.check_can_end_wrap_up(key)?;
@@ -278,6 +276,7 @@ impl Engine {
             return;
         };
         if agent.activity == AgentActivity::Idle || matches!(agent.activity, AgentActivity::WrapUp(_)) {
+            // Extending wrap-up does not cancel its earlier deadline, so this one may be stale.
             if matches!(agent.activity, AgentActivity::WrapUp(until) if until <= now) {
                 agent.activity = AgentActivity::Idle;
                 agent.idle_since = now;
@@ -294,11 +293,11 @@ impl Engine {
         self.record_missing_outcome(key);
     }
 
-    /// Frees the agent of `call`: to wrap-up after a talk, else to idle.
+    /// Releases the agent of `call`: to wrap-up after a connected call, otherwise to idle.
     pub(crate) fn release_agent(&mut self, key: &TenantKey<AgentId>, call: &CallRow) {
         let now = self.state.meta.now;
         let talk = call.talk_of(&key.1, now);
-        // An agent who took the caller over from a colleague wraps up for the same queue.
+        // An agent who received the call by transfer wraps up for the original queue.
         let queue = talk.queue.as_ref().or_else(|| call.transferred_from_queue());
         let wrap_ms = self.wrap_up_ms(key, call, queue);
         let last = self.build_last_talk(key, call, (queue, wrap_ms));
@@ -309,9 +308,8 @@ impl Engine {
             agent.talk_ms += talk.talk_ms;
         }
         match agent.activity {
-            // The customer of a callback never answered, or the caller had hung up before the two could
-            // hear each other: there is nothing to wrap up, and the agent's turn for the next caller
-            // stays as it was.
+            // The callback customer never answered, or the caller hung up before media was connected. There is nothing
+            // to wrap up, and the agent's idle time is not reset.
             AgentActivity::Talking(at) if at == call.id && (talk.answered_at.is_none() || left_unheard(call)) => {
                 agent.activity = AgentActivity::Idle;
             }
@@ -333,7 +331,7 @@ impl Engine {
         }
     }
 
-    /// An offer was not taken: count it and pause the agent when that is too often.
+    /// Counts a missed offer, and auto-pauses the agent after `max_missed` misses (0 disables this).
     pub(crate) fn count_missed(&mut self, key: &TenantKey<AgentId>, max: u32) {
         let Some(agent) = self.state.agents.get_mut(key) else {
             return;
@@ -362,7 +360,7 @@ impl Engine {
         remove_member(&mut self.state.stations, &station, &key.1);
     }
 
-    /// Says in an event, once, when the state shown of a touched agent has changed.
+    /// Emits one `agent.state` event for each dirty agent whose reported state has changed.
     pub(crate) fn emit_agent_states(&mut self) {
         for key in std::mem::take(&mut self.state.batch.noted) {
             let Some(agent) = self.state.agents.get(&key) else {
@@ -386,11 +384,11 @@ impl Engine {
             let fields = [("state", state.as_str().into()), ("reason", Value::from(reason))];
             self.event("agent.state", &key.1, fields);
         }
-        // A state that is shown changes nothing for the rules.
+        // Updating the reported state does not affect routing, so discard the pending marks.
         self.state.agents.take_pending();
     }
 
-    /// Counts the time of the state shown so far and shows another one.
+    /// Accounts for the time spent in the reported state, then switches to `state`.
     fn turn_agent(&mut self, key: &TenantKey<AgentId>, state: AgentState) {
         let now = self.state.meta.now;
         self.count_agent_time(key);
@@ -403,8 +401,8 @@ impl Engine {
     }
 }
 
-/// True if the only talk of a call was none: the caller's BYE has crossed the answer. The call counts as
-/// answered all the same, since an answer is final (RFC 3261 §9.1).
+/// Whether the caller's BYE crossed the answer, so that no conversation took place. The call still counts as answered,
+/// since an answer is final (RFC 3261 §9.1).
 fn left_unheard(call: &CallRow) -> bool {
     let caller = call.caller().filter(|leg| leg.answered_at.is_some());
     let cause = caller.and_then(|leg| leg.cause);

@@ -1,9 +1,8 @@
-//! Assignment: after each change of an agent or a caller, waiting callers are offered to ready
-//! agents, in the order of the callers' turns.
+//! Call assignment: after every agent or caller change, waiting callers are offered to ready agents in precedence
+//! order.
 //!
-//! Invariants: after each command, no caller seeks an agent while one is ready who may serve this
-//! caller; only queues that the command concerns are looked at. Strangers from whom nothing comes do not
-//! seek: see `strangers`.
+//! Invariants: after each command, no caller is waiting for an agent while an eligible one is ready; only the queues
+//! that the command affects are scanned. Guests who have sent no media are the exception: see `silent_guests`.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +21,7 @@ impl Engine {
         self.assign_within(limits::ASSIGN_ROUNDS);
     }
 
-    /// The same in at most so many rounds.
+    /// Runs at most `rounds` assignment rounds, and defers the rest.
     fn assign_within(&mut self, rounds: usize) {
         for round in 0.. {
             self.place_changed();
@@ -30,6 +29,7 @@ impl Engine {
             if searches.is_empty() {
                 return;
             }
+            // Bounded, so that a faulty rule cannot hang every node on the same log entry.
             if round == rounds {
                 return self.search_later(&searches);
             }
@@ -37,8 +37,8 @@ impl Engine {
         }
     }
 
-    /// Leaves these searches to a tick. Their deadlines are rows, so that a node which starts anew
-    /// meanwhile decides like the others.
+    /// Defers these searches to a later tick. The deadlines are persisted, so a node that restarts in the meantime
+    /// makes the same decisions as its peers.
     fn search_later(&mut self, searches: &[AgentSearch]) {
         let now = self.state.meta.now;
         for search in searches {
@@ -54,8 +54,7 @@ impl Engine {
     }
 
     fn place_changed(&mut self) {
-        // Agents first: an agent who has left work frees the callers kept for this agent for
-        // others.
+        // Agents first: when an agent stops working, callers reserved for that agent are released to others.
         for key in self.state.agents.take_pending() {
             self.advance_manual_wrap_up(&key);
             self.place_agent(&key);
@@ -83,7 +82,7 @@ impl Engine {
         if working && serves_all {
             return;
         }
-        // Callers kept for this agent would wait in vain, so anybody suitable may serve them now.
+        // This agent can no longer take the callers reserved for them, so release those to any eligible agent.
         let meant: Vec<CallId> = self.state.dispatch.reserved_for(key).collect();
         for call in meant {
             if working {
@@ -98,12 +97,12 @@ impl Engine {
         let callback = self.state.callbacks.get(&call);
         let seeker = callback.and_then(|row| self.callback_routing_request(row, &self.state.dispatch));
         let caller = || self.state.calls.get(&call).and_then(|row| self.seeker_of(row));
-        // A caller who took a callback has left the queue; the id then stands for the callback.
+        // A caller who requested a callback has left the queue; the id then refers to the callback.
         let seeker = seeker.or_else(caller);
         self.state.dispatch.update_request(call, seeker);
     }
 
-    /// A site has been put in force: pools are made anew, and everybody is looked at.
+    /// Rebuilds the pools after a site change, and marks them all dirty.
     pub(crate) fn rebuild_dispatch(&mut self) {
         let waiting: Vec<CallId> = self.state.waiting.values().flat_map(BTreeMap::values).copied().collect();
         for call in &waiting {
@@ -117,7 +116,8 @@ impl Engine {
         self.rebuild_lanes();
     }
 
-    /// Like `State::rebuild_dispatch` for a site with the same pools, where only the routing requests can change.
+    /// A cheaper `rebuild_dispatch` for a site change that leaves the pools intact, so that only routing requests can
+    /// differ.
     pub(crate) fn refresh_routing_requests(&mut self) {
         let calls = self.state.waiting.values().flat_map(BTreeMap::values);
         let waiting: Vec<CallId> = calls.chain(self.state.callbacks.keys()).copied().collect();
@@ -134,7 +134,7 @@ impl Engine {
         self.seeker_in(row, &queue, &self.state.dispatch)
     }
 
-    /// Serves callers in the order of their turns over all these searches.
+    /// Matches callers to agents in precedence order across all `searches`.
     fn pair(&mut self, searches: Vec<AgentSearch>) {
         let mut heads: BTreeMap<(Precedence, CallId), (AgentSearch, PoolCursor)> = BTreeMap::new();
         for search in searches {
@@ -156,6 +156,7 @@ impl Engine {
                 let is_undialled = tenant.as_ref().is_some_and(|tenant| {
                     agents.iter().all(|agent| self.is_undiallable(&(tenant.clone(), agent.clone())))
                 });
+                // Reindex immediately, or the next caller in this pass would be offered to the same agents.
                 for agent in agents {
                     if let Some(tenant) = tenant.clone() {
                         self.place_agent(&(tenant, agent));
@@ -163,15 +164,14 @@ impl Engine {
                 }
                 self.place_call(call);
                 if is_undialled && matches!(search, AgentSearch::Pool(_)) {
-                    // These agents have left the pool, and the caller keeps the turn.
+                    // These agents have left the pool; the caller keeps their position.
                     heads.insert((precedence, call), (search, cursor));
                     continue;
                 }
             }
             let more = match &search {
                 AgentSearch::Pool(id) => self.state.dispatch.pool(*id).is_some_and(|pool| !pool.ready.is_empty()),
-                // The agent is busy now or cannot be reached: the other callers kept for
-                // this agent go on waiting.
+                // The agent is now busy or unreachable, so other callers reserved for them keep waiting.
                 AgentSearch::Agent(_) => false,
             };
             if more {
@@ -196,7 +196,7 @@ impl Engine {
         }
     }
 
-    /// The agents who are offered this caller: none, one, or several by ring-all.
+    /// Selects the agents to offer this caller to: at most one, or several with ring-all.
     pub(crate) fn select_agents(&self, search: &AgentSearch, call: CallId) -> Vec<AgentId> {
         let callback = self.queued_callback(call).is_some();
         if !callback && !self.state.calls.contains_key(&call) {
@@ -266,13 +266,13 @@ mod tests {
         fn delete(&mut self, _: Table, _: &[u8]) {}
     }
 
-    /// Carries out a command without the rules that follow from it.
+    /// Executes a command without running the follow-up rules.
     fn carry_out(state: &mut Engine, command: Command) -> Reply {
         state.meta.index += 1;
         state.execute(&mut Forgetful, command)
     }
 
-    /// A queue with one agent, who is ready as soon as the site is in force.
+    /// A queue with one agent, who is ready as soon as the site is applied.
     fn site() -> Site {
         let queue = QueueName::from("support");
         let agent = AgentSpec {
@@ -303,7 +303,7 @@ mod tests {
         }
     }
 
-    /// An exchange of one node with that site.
+    /// A single-node engine with [`site`] applied.
     fn exchange() -> Engine {
         let mut state = Engine::default();
         let node = Command::NodeUp {

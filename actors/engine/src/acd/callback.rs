@@ -1,9 +1,8 @@
-//! Callbacks: taken by key, dialled when their turn comes, tried again, given up.
+//! Queue callbacks: requested by DTMF, dialled in queue order, retried, and eventually given up.
 //!
-//! Invariants: an attempt begins with a commit and a callback has at most one under way, so
-//! nobody is dialled twice; the agent of an attempt is kept until the customer answers or
-//! the attempt is over; a callback ends when the customer answers, after the last attempt,
-//! when it is taken back, or with its queue.
+//! Invariants: an attempt starts with a commit and a callback has at most one in progress, so no customer is dialled
+//! twice; the agent stays reserved until the customer answers or the attempt ends; a callback ends when the customer
+//! answers, after the last attempt, when it is cancelled, or when its queue is removed.
 
 use strowger_model::acd::agent::AgentActivity;
 use strowger_model::acd::callback::{CallbackRow, CallbackState, owner_key};
@@ -21,8 +20,8 @@ use strowger_model::time::TimeMs;
 use crate::Engine;
 
 impl Engine {
-    /// The number dialled for a call that goes out: the one to which the site sends the caller, the
-    /// one that the caller dialled, or that of the customer to be called back.
+    /// The number to dial for an outbound call: the external target that the site routes to, the number the caller
+    /// dialled, or the callback customer's number.
     pub(crate) fn dialled_number(&self, site: &Site, call: &CallRow) -> String {
         if let Some(outside) = &call.outside {
             return outside.clone();
@@ -46,7 +45,7 @@ impl Engine {
         format!("{prefix}{}", from.number)
     }
 
-    /// Turn and priority of the callback that a caller has in a queue.
+    /// The order, enqueue time and priority of the caller's existing callback in `queue`.
     pub(crate) fn callback_position(&self, id: CallId, queue: &QueueName) -> Option<(u64, TimeMs, i64)> {
         let call = self.state.calls.get(&id)?;
         let origin = self.callback_of_caller(&call.tenant, queue, &self.served_party(call))?;
@@ -68,12 +67,12 @@ impl Engine {
     pub(crate) fn drop_callback(&mut self, id: CallId) -> Option<CallbackRow> {
         let row = self.state.callbacks.remove(&id)?;
         self.state.callback_index.remove(&row);
-        // The place is free at once, since a caller may take it within the same log entry.
+        // Free the position immediately: a caller may take it within the same log entry.
         self.state.dispatch.update_request(id, None);
         Some(row)
     }
 
-    /// Keeps a callback whose queue offers none any more, in case the site is rolled back.
+    /// Retains a callback whose queue no longer offers callbacks, in case the site is rolled back.
     pub(crate) fn suspend_callback(&mut self, id: CallId) {
         let until = self.state.meta.now.plus(limits::REMOVED_KEPT_MS);
         let Some(row) = self.drop_callback(id).filter(|_| self.has_level(2)) else {
@@ -86,7 +85,7 @@ impl Engine {
         self.event("callback.suspended", id, []);
     }
 
-    /// Nothing can be done for a callback now: it is looked at again soon.
+    /// Schedules an early retry for a callback that cannot proceed now.
     pub(crate) fn back_off_callback(&mut self, origin: CallId) {
         self.rest_callback(origin, self.state.meta.now.plus(limits::UNREACHABLE_MS));
     }
@@ -99,7 +98,7 @@ impl Engine {
         }
     }
 
-    /// The oldest message in the mailbox of the queue that this customer has left and nobody has heard.
+    /// The customer's oldest unplayed voicemail in the queue's mailbox.
     pub(crate) fn unheard_voicemail(&self, callback: &CallbackRow) -> Option<RecordingId> {
         let (tenant, queue) = (&callback.tenant, &callback.queue);
         let owner = owner_key(tenant, queue, &callback.from)?;
@@ -113,8 +112,8 @@ impl Engine {
         found.map(|(_, row)| row.id)
     }
 
-    /// The customer has come to the queue in this call, before an agent has heard the message: the callback
-    /// rests until the call is over.
+    /// Postpones a callback until `repeat_call` ends: the customer called the queue again before an agent played their
+    /// voicemail.
     pub(crate) fn postpone_callback(&mut self, id: CallId, came_in: CallId) {
         let call = self.state.calls.get(&came_in);
         let has_talked = call.is_some_and(|call| call.agent.is_some());
@@ -125,12 +124,11 @@ impl Engine {
             row.message = message.or(row.message);
         }
         self.back_off_callback(id);
-        // The caller has the place now.
+        // The live caller now holds the position.
         self.state.dispatch.update_request(id, None);
     }
 
-    /// Frees the agent kept for an attempt. An agent who was rung is free when the agent's leg has
-    /// ended.
+    /// Releases the agent reserved for an attempt. An agent who was rung is released when their leg ends.
     pub(crate) fn release_reserved_agent(&mut self, row: &CallbackRow, call: CallId) {
         let Some(agent) = row.state.agent() else {
             return;
@@ -148,14 +146,16 @@ impl Engine {
         }
     }
 
-    /// A call for a callback is over: an attempt without an answer, which another one
-    /// follows unless it was the last, or an offer to an agent that was broken off.
+    /// Handles the end of a callback's call: either an unanswered attempt, which is retried unless it was the last, or
+    /// an aborted offer to an agent.
     pub(crate) fn finish_callback_attempt(
         &mut self,
         id: CallId,
         origin: Option<CallId>,
         (how, refund): (Disposition, Option<Refund>),
     ) {
+        // This runs when the call is cleared and again when it is closed. The filter keeps the attempt from being
+        // settled twice.
         let Some(row) = origin
             .and_then(|origin| self.state.callbacks.get(&origin))
             .filter(|row| row.state.call() == Some(id))
@@ -168,7 +168,7 @@ impl Engine {
                 kept.state = CallbackState::Waiting;
             }
             if how != Disposition::NodeLost {
-                // The offer was hung up by hand, so the same agent is not rung again at once.
+                // The offer was hung up manually, so do not ring the same agent again immediately.
                 self.skip_agent_for_callback(row.id, agent);
             }
             return self.index_callback(row.id);
@@ -185,7 +185,7 @@ impl Engine {
             self.event("callback.refunded", row.id, fields);
             return self.rest_callback(row.id, self.state.meta.now.plus(refund.delay_ms.unwrap_or(pause_ms)));
         }
-        // If the customer has left another message meanwhile, the attempts begin anew for that.
+        // A new voicemail from the customer resets the attempt count.
         let has_message = self.unheard_voicemail(&row).is_some();
         let attempts = if has_message { 0 } else { row.attempts };
         let next = rule.filter(|rule| attempts < rule.attempts);
@@ -225,7 +225,7 @@ impl Engine {
             return;
         }
         if is_here && row.message.is_some() && row.state.call().is_none() {
-            // The caller has left the message in a flow, and is still in that call, or has called again.
+            // The caller left the voicemail in a flow and is still on that call, or has called again.
             return self.back_off_callback(id);
         }
         let is_held = self.state.meta.restore_hold.covers(&HeldWork::Callbacks, id.index());
@@ -238,8 +238,8 @@ impl Engine {
         self.index_callback(id);
     }
 
-    /// An agent is not asked to take a callback again for a while, and then only when every other
-    /// agent has been asked.
+    /// Skips an agent for this callback: for `MISSED_SKIP_MS` entirely, and afterwards until every other agent has been
+    /// tried.
     pub(crate) fn skip_agent_for_callback(&mut self, origin: CallId, agent: &AgentId) {
         let until = self.state.meta.now.plus(limits::MISSED_SKIP_MS);
         let Some(row) = self.state.callbacks.get_mut(&origin) else {

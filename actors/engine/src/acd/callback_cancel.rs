@@ -1,9 +1,7 @@
-//! Callbacks that are taken back: by an operator, or because the customer has called the queue
-//! again.
+//! Callback cancellation: by an operator, or because the customer called the queue again.
 //!
-//! Invariants: a customer who is served as a caller is not called back as well, but an agent still hears the
-//! message that the customer has left. An attempt under way ends with its callback, and the agent kept for it
-//! is free.
+//! Invariants: a customer who is served as a caller is not also called back, but their voicemail is still played to an
+//! agent. An attempt in progress ends with its callback, which releases the reserved agent.
 
 use strowger_model::acd::callback::CallbackRow;
 use strowger_model::call::{Cause, Disposition};
@@ -15,7 +13,7 @@ use crate::Engine;
 
 impl Engine {
     pub(crate) fn cancel_callback_by_command(&mut self, tenant: &TenantId, id: CallId) -> Result<(), Rejection> {
-        // The answer is the same as for a callback that never existed.
+        // Another tenant's callback is indistinguishable from one that does not exist.
         let row = self.state.callbacks.get(&id);
         if row.is_none_or(|row| row.tenant != *tenant) {
             return Err(Rejection::NotFound(format!("callback {id}")));
@@ -24,8 +22,8 @@ impl Engine {
         Ok(())
     }
 
-    /// The customer waits in the queue as the caller of `call`, or is served there, and so is not
-    /// called back. If nobody has heard the customer's message, that waits until the call is over.
+    /// Cancels the callback of a customer who is now waiting or being served in the queue on `call`. If their voicemail
+    /// is unplayed, the callback is postponed until the call ends instead.
     pub(crate) fn supersede_callback(&mut self, call: CallId) {
         let Some(row) = self.state.calls.get(&call) else {
             return;
@@ -49,7 +47,7 @@ impl Engine {
         visit.is_some_and(|visit| visit.queue == *queue)
     }
 
-    /// Takes a callback back, with the attempt under way.
+    /// Cancels a callback and any attempt in progress.
     pub(crate) fn cancel_callback(&mut self, id: CallId, by: Option<CallId>) {
         let Some(row) = self.drop_callback(id) else {
             return;

@@ -1,5 +1,5 @@
-//! Callbacks begin: a caller takes one instead of waiting, and the queue calls that customer back in turn. Their
-//! rows and their order are kept by [`callback`](crate::acd::callback).
+//! Starting callbacks: a caller requests one instead of waiting, and is called back in queue order.
+//! [`callback`](crate::acd::callback) maintains the rows and their order.
 
 use strowger_model::acd::callback::{CallbackRow, CallbackState};
 use strowger_model::acd::dispatch::AgentSearch;
@@ -13,7 +13,7 @@ use strowger_model::site::{CallbackOrder, Site};
 use crate::Engine;
 
 impl Engine {
-    /// A waiting caller takes a callback; false when the caller may not, or not yet.
+    /// Converts a waiting call into a callback. Returns false if the caller is not eligible, or not yet.
     pub(crate) fn request_callback(&mut self, id: CallId) -> bool {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get(&id) else {
@@ -25,7 +25,7 @@ impl Engine {
         if now.since(visit.entered_at) < rule.after_ms {
             return false;
         }
-        // A customer whom an extension has called and passed on knows the number of that extension.
+        // A customer who was called by an extension and then transferred knows that extension's number.
         let is_outside = |first: &LegRow| matches!(first.role, LegRole::Trunk(..));
         let was_called = call.from.extension.is_some() && call.caller().is_some_and(is_outside);
         let known = if was_called { &call.from.number } else { &call.to };
@@ -45,7 +45,7 @@ impl Engine {
                 now,
             )
         };
-        // A caller who asks twice is called once, at the place of the first request.
+        // A repeated request results in one callback, at the position of the first.
         let stands = self.callback_of_caller(&row.tenant, &row.queue, &row.from);
         let stands = stands.is_some();
         if !stands && self.state.callbacks.len() >= limits::CALLBACKS {
@@ -61,8 +61,8 @@ impl Engine {
         self.announce_and_hang_up(id, (language, Announcement::CallbackKept), ending);
         self.emit_callback_taken(id, &row.queue, &row.from.number);
         if !stands {
-            // In a flow before, the caller may have left a message for another queue. One call is enough, and that
-            // message stays in its mailbox.
+            // The caller may already have left a voicemail for another queue in a flow. One callback is enough; that
+            // voicemail stays in its mailbox.
             self.drop_callback(id);
             self.state.callbacks.insert(row);
             self.index_callback(id);
@@ -70,7 +70,7 @@ impl Engine {
         true
     }
 
-    /// Hours have opened or closed: callbacks that go by them take part again, or no more.
+    /// Re-evaluates the callbacks governed by these business hours, which have just opened or closed.
     pub(crate) fn apply_callback_hours(&mut self, hours: &TenantKey<HoursName>) {
         let Some(site) = self.site(&hours.0).cloned() else {
             return;
@@ -87,14 +87,15 @@ impl Engine {
         }
     }
 
-    /// An agent is free for a callback. Either the customer is dialled while the agent is kept for
-    /// the answer, or the agent is rung first.
+    /// Starts a callback with a free agent: either dials the customer while the agent is reserved, or rings the agent
+    /// first.
     pub(crate) fn start_callback(&mut self, origin: CallId, search: &AgentSearch, agent: &AgentId) {
+        // Check the trunks first, so that a carrier outage neither rings an agent nor spends an attempt.
         if self.hold_callback(origin).is_some() {
             return;
         }
         let row = self.state.callbacks.get(&origin);
-        // The agent hears the message before the customer is dialled.
+        // The voicemail is played to the agent before the customer is dialled.
         let has_message = row.is_some_and(|row| row.message.is_some());
         let queue = row.map(|row| (row.tenant.clone(), row.queue.clone()));
         let spec = queue.and_then(|queue| self.queue_spec(&queue));
@@ -106,11 +107,12 @@ impl Engine {
         }
     }
 
-    /// A site has been put in force: callbacks of queues that offer none any more are suspended,
-    /// and those of queues that offer them again resume. An attempt in progress goes on.
+    /// After a site change, suspends the callbacks of queues that no longer offer them, and resumes those of queues
+    /// that do again. An attempt in progress continues.
     pub(crate) fn reconcile_callbacks(&mut self, site: &Site) {
         let tenures = self.tenures(&site.tenant);
         let stands = |row: &CallbackRow| {
+            // The queue's name may have passed to another client, which must not inherit these callbacks.
             let is_own = tenures.has_custody_of(NameKind::Queue, row.queue.as_str(), row.id.0);
             let spec = site.queues.get(&row.queue).filter(|_| is_own);
             spec.is_some_and(|spec| spec.treatment.callback.is_some() || row.from_outage)
@@ -135,7 +137,7 @@ impl Engine {
         }
     }
 
-    /// Takes back the offers of callbacks of a queue that may not be dialled now.
+    /// Withdraws a queue's callback offers if its callback window is closed.
     fn stop_asking(&mut self, queue: &TenantKey<QueueName>) {
         if self.is_callback_window_open(queue) {
             return;

@@ -1,4 +1,4 @@
-//! Agent loans: temporary queue membership. A lent agent is eligible whatever skills the queue requires.
+//! Temporary assignments of agents to queues. An assigned agent is eligible whatever skills the queue requires.
 
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::deadline::Deadline;
@@ -8,7 +8,7 @@ use strowger_model::operations::event::Value;
 use crate::Engine;
 
 impl Engine {
-    /// Starts or renews a loan, or ends it if `for_ms` is `None`.
+    /// Starts or renews a temporary assignment, or ends it if `for_ms` is `None`.
     pub(crate) fn lend_agent(&mut self, key: &TenantKey<AgentId>, queue: QueueName, for_ms: Option<u64>) -> Reply {
         let result = match for_ms {
             Some(for_ms) => self.start_loan(key, queue, for_ms),
@@ -23,7 +23,7 @@ impl Engine {
         Reply::Done
     }
 
-    /// Ends the loans that are due, or whose agent or queue was removed.
+    /// Ends the temporary assignments that are due, or whose agent or queue was removed.
     pub(crate) fn expire_loans(&mut self) {
         let mut expired = Vec::new();
         for (key, agent) in &self.state.agents {

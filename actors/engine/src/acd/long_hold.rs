@@ -1,8 +1,8 @@
-//! An agent holds a caller of a queue, and perhaps forgets the caller. After a while supervisors are
-//! told. If the site says so, the caller goes back to the queue, before all who came later.
+//! Long holds of queue calls. Supervisors are notified after a threshold and, if configured, the caller returns to the
+//! queue ahead of all later arrivals.
 //!
-//! Invariants: an agent who is in another call may ask somebody there, and keeps the caller; only the
-//! agent's hold counts, not that of the caller.
+//! Invariants: an agent on another call may be consulting, and so keeps the caller; only the agent's hold counts, not
+//! the caller's.
 
 use strowger_model::call::CallRow;
 use strowger_model::deadline::Deadline;
@@ -12,7 +12,7 @@ use strowger_model::time::TimeMs;
 use crate::Engine;
 
 impl Engine {
-    /// When a caller on hold goes back to the queue.
+    /// When a held caller is due to return to the queue.
     pub(crate) fn hold_deadline(&self, call: &CallRow) -> Option<TimeMs> {
         let since = call.agent_hold()?.since;
         let return_ms = self.rules_of_queue(call)?.hold_return_ms;

@@ -27,7 +27,7 @@ impl Engine {
         let is_pending = agent.manual_wrap_up == Some(ManualWrapUp::Pending);
         let state = agent.voice_state(self.stored_phone_state(agent));
         if agent.paused.is_some() && !agent.awaits_outcome() && agent.missing_fields().is_empty() {
-            // It cannot fail: the agent exists, and owes no outcome or field.
+            // Cannot fail: the agent exists, and no outcome or required field is missing.
             let _ = self.end_wrap_up(key);
         } else if is_pending && agent.signed_in {
             if !matches!(state, AgentState::Offered | AgentState::Talking | AgentState::Held) {

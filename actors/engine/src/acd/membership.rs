@@ -27,7 +27,7 @@ impl Engine {
         self.event("agent.membership", &key.1, fields);
     }
 
-    /// Updates the memberships that match, and writes nothing if none does.
+    /// Updates the matching memberships; writes nothing if there are none.
     pub(crate) fn update_memberships(
         &mut self,
         key: &TenantKey<AgentId>,
@@ -46,7 +46,7 @@ impl Engine {
         self.update_memberships(key, |member| member.paused.is_some(), |member| member.paused = None);
     }
 
-    /// Ends Not ready in every queue. An agent who is only paused in some of them stays so.
+    /// Ends Not ready in every queue. An agent who is only paused in individual queues stays paused there.
     pub(crate) fn end_not_ready(&mut self, key: &TenantKey<AgentId>) {
         if self.state.agents.get_mut(key).and_then(|agent| agent.paused.take()).is_some() {
             self.clear_queue_pauses(key);

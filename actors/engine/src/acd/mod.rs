@@ -1,4 +1,4 @@
-//! ACD: the rules that `apply` runs.
+//! ACD state transitions.
 
 mod abandoned;
 mod agent_transfer;

@@ -1,12 +1,10 @@
-//! A supervisor listens to a talk, whispers to the agent, joins the talk or takes it over. The
-//! supervisor's phone has a leg in the same call, so it stays there when the call is passed on. If the call ends
-//! because its parties talk on in another one, that leg goes there too.
+//! Supervisor monitoring: listen, whisper, barge-in and takeover. The supervisor's phone has a leg in the monitored
+//! call, so it survives transfers. If the call ends because its parties move to another call, that leg moves too.
 //!
-//! Invariants: nobody listens in a conference room, nor outside the queues to which the supervisor's
-//! token is limited, wherever the call goes; a customer never hears a whisper; a supervisor who only
-//! listens changes nothing about the sound of the others; one who has joined is a party like any other,
-//! and the talk goes on with this party if the agent leaves. The record of a call names only those who
-//! could be heard: the audit trail says who has listened, to whom and until when.
+//! Invariants: conferences cannot be monitored, nor can calls outside the queue scope of the supervisor's token,
+//! wherever the call is routed; a whisper never reaches a customer; silent monitoring does not alter the other parties'
+//! audio; a supervisor who barges in is an ordinary party, and the call continues with them if the agent leaves. The
+//! CDR lists only supervisors who were audible; the audit trail records who monitored whom, and until when.
 
 use std::collections::BTreeSet;
 
@@ -25,7 +23,7 @@ use crate::Engine;
 use crate::call::legs::make_fork_room;
 
 impl Engine {
-    /// Lets a supervisor listen to a call at this extension, or take part in another way than before.
+    /// Starts monitoring a call from `extension`, or changes the mode of an existing monitor.
     pub(crate) fn start_monitoring(
         &mut self,
         tenant: &TenantId,
@@ -88,7 +86,7 @@ impl Engine {
         Ok(())
     }
 
-    /// The reason why no further supervisor can listen to a call at this extension, if there is one.
+    /// The reason, if any, why a monitor at this extension cannot be added to the call.
     fn has_no_place(&self, call: &CallRow, at: &Extension) -> Option<String> {
         let (id, count) = (call.id, call.listeners.len());
         let is_there = |leg: &LegRow| leg.is_live() && self.party_at(call, leg).extension.as_ref() == Some(at);
@@ -115,13 +113,13 @@ impl Engine {
         self.tell_listening(id, &at, mode);
     }
 
-    /// The token with which the present command was given; `None` for the admin token.
+    /// The token that issued the current command; `None` for the admin token.
     fn author_token(&self) -> Option<&TokenRow> {
         self.state.tokens.get(&self.state.batch.token?)
     }
 
-    /// A call ends because its parties talk on in another one: supervisors who listen go on there, unless it is
-    /// closed to them. A phone that still rings is called anew.
+    /// Moves monitors along when a call's parties move to another call, unless they may not monitor that one. A phone
+    /// that is still ringing is redialled.
     pub(crate) fn move_monitors(&mut self, from: CallId, to: CallId) {
         let call = self.state.calls.get(&from);
         let listeners = call.map(|call| call.listeners.clone());
@@ -148,7 +146,7 @@ impl Engine {
         })
     }
 
-    /// A supervisor goes on in another call. False for one who has joined the talk, or does not listen any more.
+    /// Moves one monitor to another call. Returns false if the supervisor has barged in or is no longer monitoring.
     fn follow(&mut self, (from, one): (CallId, &CallMonitor), to: CallId) -> bool {
         let role = LegRole::Supervisor(one.at.clone());
         let Some(call) = self.state.calls.get(&from) else {
@@ -179,16 +177,15 @@ impl Engine {
         true
     }
 
-    /// Notes whom supervisors can hear, and lets those go who only listen and may not hear the call any more,
-    /// because it has gone on elsewhere.
+    /// Records the monitored parties, and disconnects monitors that are no longer authorised because the call was
+    /// routed elsewhere.
     pub(crate) fn update_monitors(&mut self, id: CallId) {
         self.note_heard(id);
         let fallback = self.state.calls.get(&id).and_then(|call| self.monitoring_queue(call)).cloned();
         self.let_listeners_go(id, |call, one| call.closed_to(&one.queues, fallback.as_ref()).is_some());
     }
 
-    /// Lets supervisors go who only listen with this token, `None` for the admin token: it is not valid any
-    /// more.
+    /// Disconnects the monitors started with a revoked token (`None` is the admin token).
     pub(crate) fn revoke_monitoring(&mut self, token: Option<TokenId>) {
         let is_own = |one: &CallMonitor| one.token == token && !one.by.is_empty();
         for id in self.state.calls.keys_if(|_, call| call.listeners.iter().any(is_own)) {
@@ -264,7 +261,7 @@ impl Engine {
         let up = up.find(|leg| leg.is_live() && leg.seen == ObservedLegState::Answered);
         let up = up.map(|leg| (leg.id, leg.is_monitor()));
         let changed = match (up, mode.is_party()) {
-            // It counts when the phone answers.
+            // Takes effect when the phone answers.
             (None, _) | (Some((_, true)), false) => true,
             (Some((leg, true)), true) => self.joins_talk(id, leg, at, mode),
             (Some((leg, false)), false) => self.return_to_monitoring(id, leg, at),
@@ -305,7 +302,7 @@ impl Engine {
         }
     }
 
-    /// A supervisor who listens becomes a party of the talk, alone or in the place of the agent.
+    /// Makes a monitor a party to the call, alongside the agent or replacing them.
     fn joins_talk(&mut self, id: CallId, leg: LegId, at: &Extension, mode: MonitorMode) -> bool {
         let joins = self.barge_in(id, leg, at);
         if joins {
@@ -314,7 +311,7 @@ impl Engine {
         joins
     }
 
-    /// If a supervisor takes over, the agent's phone is let go.
+    /// Hangs up the agent's leg on a takeover.
     fn let_agent_go(&mut self, id: CallId, by: LegId, mode: MonitorMode) {
         let call = self.state.calls.get(&id).filter(|_| mode == MonitorMode::TakesOver);
         let Some(call) = call else {
@@ -323,7 +320,7 @@ impl Engine {
         let others = || call.connected_legs().filter(move |leg| leg.id != by);
         let is_agent = |leg: &&LegRow| matches!(leg.role, LegRole::Agent(_));
         let agent = others().find(is_agent).or_else(|| {
-            // Of two without an agent, the extension that was called rather than the one that calls.
+            // In a two-party call without an agent, prefer the called extension to the calling one.
             let is_called = |leg: &&LegRow| matches!(leg.role, LegRole::Extension(_));
             let is_ours = |leg: &&LegRow| self.party_at(call, leg).extension.is_some();
             let called = others().filter(is_called).last();
@@ -356,7 +353,7 @@ impl Engine {
         }
         let mode = mode.unwrap_or_default();
         if mode.is_party() && !self.joins_talk(id, leg.id, at, mode) {
-            // The talk has changed meanwhile, so that it can only be heard.
+            // The call has changed in the meantime; fall back to silent monitoring.
             self.note_mode(id, at, MonitorMode::Hears);
         }
     }

@@ -1,7 +1,7 @@
-//! Offers: a choice made is carried out, answered, missed or taken back, and explained.
+//! Call offers: making them, handling answers, misses and cancellation, and recording routing explanations.
 //!
-//! Invariants: an offer and the agent who is offered it name each other; a caller has
-//! several offers only by ring-all; the explanation is written with the offer.
+//! Invariants: an offer and its agent reference each other; a caller has several offers only with ring-all; the
+//! explanation is committed with the offer.
 
 use strowger_model::acd::agent::{AgentActivity, AgentState};
 use strowger_model::acd::assignment::PriorityFactors;
@@ -21,21 +21,21 @@ use strowger_state::acd::queues::priority_factors;
 
 use crate::Engine;
 
-/// Candidates an explanation begins with; it keeps those that fit.
+/// Candidates initially collected for an explanation, which is then truncated to fit.
 const CANDIDATES: usize = 32;
 
-/// A call, callback or conversation that seeks an agent, as the explanation of the choice needs it.
+/// The call, callback or conversation being routed, as input to a routing explanation.
 pub(crate) struct OfferSubject {
     pub(crate) seeker: CallId,
     pub(crate) queue: TenantKey<QueueName>,
     pub(crate) claim: PriorityFactors,
-    /// Steps of the queue's rule passed.
+    /// Number of the queue's skill relaxation steps reached.
     pub(crate) step: usize,
     pub(crate) priority: i64,
 }
 
 impl Engine {
-    /// Commits the choice of `agents` for `call`: rings every phone of each.
+    /// Offers `call` to `agents` by ringing all their phones.
     pub(crate) fn offer_call(&mut self, call: CallId, search: &AgentSearch, agents: &[AgentId]) {
         let Some(mut explanation) = self.explain_call(call, search, agents) else {
             return;
@@ -65,7 +65,7 @@ impl Engine {
             if agents.iter().all(|agent| self.is_undiallable(&(tenant.clone(), agent.clone()))) && !agents.is_empty() {
                 return;
             }
-            // The row is full of legs that are still to end.
+            // The call is at its leg limit, with legs that have yet to end.
             self.announce_failure(call, (Disposition::Failed, Cause::CONGESTION));
             return;
         };
@@ -77,8 +77,8 @@ impl Engine {
         self.state.batch.explanations.push(explanation);
     }
 
-    /// Adds a leg for each phone of an agent; the first one's id, or `None` when the row
-    /// has no room for them or nothing can be dialled.
+    /// Adds a leg for each of an agent's phones and returns the first. `None` if the leg limit is reached or nothing
+    /// can be dialled.
     fn ring_agent(&mut self, call: CallId, key: &TenantKey<AgentId>) -> Option<LegId> {
         let targets = self.agent_targets(key);
         let wanted = targets.len() + usize::from(self.has_outside_phone(key));
@@ -91,7 +91,8 @@ impl Engine {
         Some(first)
     }
 
-    /// Rings an agent's phones and outside number, and returns the first leg. Without one, the agent is skipped for a while.
+    /// Rings an agent's phones and external number, and returns the first leg. If there is none, the agent is
+    /// temporarily skipped.
     pub(crate) fn add_agent_legs(
         &mut self,
         call: CallId,
@@ -110,7 +111,7 @@ impl Engine {
         first
     }
 
-    /// True for an agent who is skipped because no trunk took the call to the outside number.
+    /// Whether the agent is skipped because no trunk accepted the call to their external number.
     pub(crate) fn is_undiallable(&self, key: &TenantKey<AgentId>) -> bool {
         self.has_outside_phone(key) && self.state.agents.get(key).is_some_and(|agent| agent.unreachable_until.is_some())
     }
@@ -126,8 +127,8 @@ impl Engine {
         }
     }
 
-    /// Lets the oldest legs that were rung in vain go when the row would grow beyond its
-    /// bound; false when that is not enough.
+    /// Evicts the oldest ended agent legs to fit `needed` more within the leg limit. Returns false if that is not
+    /// enough.
     fn make_leg_room(&mut self, call: CallId, wanted: usize) -> bool {
         let Some(row) = self.state.calls.get_mut(&call) else {
             return false;
@@ -142,8 +143,7 @@ impl Engine {
         excess == 0
     }
 
-    /// Where an agent is rung: the phones of the station or else the fixed device, and the further
-    /// devices.
+    /// An agent's ring targets: the station's phones, or else the static contact, plus any additional devices.
     pub(crate) fn agent_targets(&self, key: &TenantKey<AgentId>) -> Vec<LegTarget> {
         let station = self.state.agent_station(key);
         let station = station.filter(|station| !self.is_station_unreachable(station));
@@ -232,6 +232,7 @@ impl Engine {
         let missed = |agent: &AgentId| passed_over.iter().any(|one| one.agent == *agent);
         let ready = pool.ready.iter().map(|(_, agent)| agent);
         let passed = ready.filter(|agent| missed(agent)).take(passed_over.len()).count();
+        // Once every eligible agent has missed the caller, the skipped agents are candidates again.
         let passed = if suitable.iter().any(|agent| missed(agent)) { 0 } else { passed };
         let candidates = if meant { 1 } else { pool.ready.len() - passed };
         let mut explanation = RoutingExplanation {
@@ -263,8 +264,8 @@ impl Engine {
         Some(explanation)
     }
 
-    /// Agents who were left out, and why: those who missed the caller, then the others of the queue
-    /// as far as it is looked at.
+    /// Excluded agents with their reasons: first those who missed this caller, then a bounded number of other queue
+    /// members.
     fn excluded(
         &self,
         passed_over: &[SkippedAgent],
@@ -305,7 +306,7 @@ impl Engine {
         missed.chain(others).chain(unfit).collect()
     }
 
-    /// A leg to a phone of an agent has ended. The agent is free when it was the last one.
+    /// Releases the agent once their last leg in the call has ended.
     pub(crate) fn agent_leg_ended(&mut self, id: CallId, agent: &AgentId) {
         let call = self.state.calls.get(&id);
         let left = call.filter(|call| !Self::has_live_agent_leg(call, agent));
@@ -320,8 +321,7 @@ impl Engine {
         legs.any(|leg| leg.want == DesiredLegState::Alert && leg.role == role)
     }
 
-    /// No phone of an agent takes the caller: either the phones failed, or the agent did not
-    /// want to.
+    /// Handles an offer that all of an agent's phones rejected, through device failure or because the agent declined.
     pub(crate) fn offer_rejected(&mut self, call: &CallRow, key: &TenantKey<AgentId>, cause: Cause) {
         if is_device_failure(cause) {
             self.phone_failed(key, cause);
@@ -343,8 +343,8 @@ impl Engine {
         }
     }
 
-    /// Takes the offer to an agent back: the phones that ring for it are to stop. The caller keeps
-    /// the place in the queue. A leg on which the agent talks is no offer any more, and stays.
+    /// Cancels an offer and stops the agent's phones ringing. The caller keeps their queue position. A leg that the
+    /// agent has answered is unaffected.
     pub(crate) fn end_offer(&mut self, id: CallId, agent: &AgentId) {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
@@ -360,7 +360,7 @@ impl Engine {
         }
     }
 
-    /// Counts a missed offer and passes the agent over for this caller.
+    /// Counts a missed offer and skips the agent for this caller.
     fn miss(&mut self, call: &CallRow, key: &TenantKey<AgentId>) {
         let until = self.state.meta.now.plus(limits::MISSED_SKIP_MS);
         if let Some(visit) = self.queue_entry_mut(call.id) {
@@ -381,7 +381,7 @@ impl Engine {
         self.count_missed(key, max);
     }
 
-    /// The announcement that agents hear before they hear a caller of the queue.
+    /// The whisper announcement played to an agent before the caller is connected.
     pub(crate) fn whisper_announcement(&self, queue: &TenantKey<QueueName>) -> Option<BlobId> {
         self.queue_spec(queue)?.agent_announcement
     }
@@ -403,18 +403,18 @@ impl Engine {
     }
 }
 
-/// True when a phone could not be rung; any other answer is a person's, or a phone's for a person.
+/// Whether the phone could not be rung. Any other response is a rejection by or on behalf of the user.
 pub(crate) fn is_device_failure(cause: Cause) -> bool {
     matches!(cause.status, 404 | 408 | 410 | 500..=599)
 }
 
-/// Why none of an agent's phones took the call. One that was refused by hand says so for the agent,
-/// whichever of the phones was the last to end.
+/// The cause for an offer that none of an agent's phones accepted. A manual rejection takes precedence, whichever phone
+/// ended last.
 pub(crate) fn rejection_cause(call: &CallRow, agent: &AgentId, last: Cause) -> Cause {
     let role = LegRole::Agent(agent.clone());
     let is_own = |leg: &&LegRow| leg.role == role;
     let legs = || call.legs.iter().filter(is_own);
-    // The phones of one offer are rung in one commit.
+    // All legs of an offer are created in one commit, so they share a start time.
     let began = legs().map(|leg| leg.started_at).max();
     let own = legs().filter(|leg| Some(leg.started_at) == began && leg.want == DesiredLegState::Alert);
     let mut causes = own.filter_map(|leg| leg.cause);

@@ -1,7 +1,7 @@
 //! Starts and ends outage mode, and diverts matching callers to its notice.
 //!
-//! A call is matched on arrival, and again before its first queue if an IVR lay between. It hears each notice once,
-//! and gets one callback offer as soon as its queue is known.
+//! A call is matched on arrival, and again before its first queue if it went through an IVR. Each notice is played once
+//! per call, and one callback offer is made as soon as the queue is known.
 
 use strowger_model::acd::outage::{OutageEncounter, OutageRow};
 use strowger_model::call::DesiredLegState;
@@ -40,7 +40,7 @@ impl Engine {
         Reply::Done
     }
 
-    /// True if a new call hears a notice before it is routed.
+    /// Diverts a new call to an outage notice before routing. Returns whether it did.
     pub(crate) fn outage_on_arrival(&mut self, id: CallId, destination: &Destination) -> bool {
         let found = self.state.calls.get(&id).and_then(|call| {
             let (row, queue) = self.outage_at_number(
@@ -54,7 +54,7 @@ impl Engine {
         found.and_then(|heard| self.play_outage(id, heard, None)).is_some()
     }
 
-    /// True if a call hears a notice or an offer before it enters a queue.
+    /// Diverts a call to an outage notice or callback offer before it enters a queue. Returns whether it did.
     pub(crate) fn outage_before_queue(&mut self, id: CallId, next: &AwaitingAck) -> bool {
         let call = self.state.calls.get(&id).filter(|call| {
             call.transfers.is_empty()
@@ -85,7 +85,7 @@ impl Engine {
             self.state.outages.get_mut(&heard.id)?.calls += 1;
             let fields = [("outage", Value::from(heard.id.as_str())), ("queue", queue.map(QueueName::as_str).into())];
             self.event("call.outage", id, fields);
-            // After a failover the notice starts again.
+            // Doubled, because the notice restarts after a failover.
             2 * limits::OUTAGE_NOTICE_MS
         } else {
             offer.and(Some(limits::OUTAGE_OFFER_MS))?

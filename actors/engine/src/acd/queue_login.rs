@@ -10,7 +10,7 @@ use strowger_state::pbx::station::unknown_agent;
 
 use crate::Engine;
 
-/// The loan that a login to another queue starts: longer than any shift.
+/// Duration of the temporary assignment that a login to another queue starts: longer than any shift.
 const LOAN_MS: u64 = limits::DAY_MS;
 
 impl Engine {
@@ -60,7 +60,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Restarts the counters that AMI shows for a queue and its members. Statistics are unaffected.
+    /// Resets the counters that AMI shows for a queue and its members. Statistics are unaffected.
     pub(crate) fn reset_queue_counters(&mut self, queue: &TenantKey<QueueName>) -> Result<(), Rejection> {
         let pool = self.pool_at(queue, 0);
         let pool = pool.ok_or_else(|| Rejection::NotFound(format!("queue {}", queue.1)))?;
@@ -98,6 +98,7 @@ impl Engine {
         let becomes_ready = paused.is_none() && self.pause_in_every_queue(key).is_some();
         if !is_signed_in {
             self.sign_in(key, None)?;
+            // Signing in joins all of the agent's queues, but this login is for one only.
             for other in self.queues_joined_by(key).iter().filter(|other| *other != queue) {
                 self.update_membership(key, other, |member| member.has_left = true);
             }
@@ -156,7 +157,7 @@ impl Engine {
         self.lift_not_ready(key)
     }
 
-    /// Unlike Ready, it leaves per-queue pauses and wrap-up in place.
+    /// Unlike `set_ready`, this does not cut wrap-up short; per-queue pauses are kept.
     fn lift_not_ready(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
         let agent = self.state.agents.get_mut(key).ok_or_else(|| unknown_agent(key))?;
         agent.paused = None;
@@ -166,7 +167,7 @@ impl Engine {
         Ok(())
     }
 
-    /// One of the reasons, if the agent is paused individually in each joined queue.
+    /// One of the pause reasons, if the agent is paused individually in every joined queue.
     fn pause_in_every_queue(&self, key: &TenantKey<AgentId>) -> Option<String> {
         let agent = self.state.agents.get(key)?;
         let mut reason = None;

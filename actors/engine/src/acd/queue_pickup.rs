@@ -1,4 +1,5 @@
-//! Pickup of a call that a queue offers to an agent. The queue counts an answer, and nobody has missed the offer.
+//! Pickup of a queued call that is being offered to an agent. The queue counts it as answered, and no missed offer is
+//! recorded.
 
 use strowger_model::acd::agent::AgentActivity;
 use strowger_model::call::{CallRow, Disposition, LegRole};
@@ -7,7 +8,7 @@ use strowger_model::ids::{CallId, Extension, LegId, TenantKey};
 use crate::Engine;
 
 impl Engine {
-    /// True for a waiting call, unless the extension or its agent works only for other clients.
+    /// Whether extension `by` may pick up this waiting call: not if it or its agent serves only other clients.
     pub(crate) fn may_pick_up_queued(&self, call: &CallRow, by: &Extension) -> bool {
         let site = self.site(&call.tenant).filter(|_| self.has_level(3) && call.is_waiting());
         let Some((site, visit)) = site.zip(call.visit.as_ref()) else {

@@ -1,7 +1,7 @@
-//! Strangers in queues: they stand behind the other callers of their priority, and take only a part of the places.
+//! Guests (unauthenticated callers) in queues: they rank behind other callers of the same priority, and are limited to
+//! a share of the queue's capacity.
 //!
-//! They seek an agent as soon as something has come from them: the owner of the call says so. From a *silent* stranger
-//! nothing has come yet.
+//! They are routed once the call's owner reports media from them. Until then a guest is *silent*.
 
 use strowger_model::call::{CallRow, GuestState};
 use strowger_model::deadline::Deadline;
@@ -11,8 +11,9 @@ use strowger_model::limits;
 use crate::Engine;
 
 impl Engine {
-    /// By how much the priority of a caller is lowered in a queue. It is as much as callers gain there until they
-    /// are overtaken by nobody: until then, all others of the same priority are served before a stranger.
+    /// The priority penalty for a guest in `queue`. It just exceeds the priority that a caller gains by waiting
+    /// `age_max_ms`, after which no one can overtake them. Until then, other callers of the same priority are served
+    /// first.
     pub(crate) fn guest_priority_penalty(&self, id: CallId, queue: &QueueName) -> i64 {
         let call = self.state.calls.get(&id).filter(|call| call.stranger.is_some());
         let spec = call.and_then(|call| self.queue_spec(&(call.tenant.clone(), queue.clone())));
@@ -23,7 +24,7 @@ impl Engine {
         })
     }
 
-    /// False for a stranger who is one too many of these in a queue.
+    /// Returns false if this call is a guest and exceeds the queue's guest quota.
     pub(crate) fn has_guest_capacity(&self, id: CallId, queue: &TenantKey<QueueName>) -> bool {
         let call = self.state.calls.get(&id);
         if call.is_none_or(|call| call.stranger.is_none()) {
@@ -36,10 +37,11 @@ impl Engine {
             most.div_ceil(2).min(limits::STRANGERS_PER_QUEUE)
         });
         let strangers = self.waiting_calls(queue).filter(|call| call.stranger.is_some());
+        // The count includes this call, which has already entered the queue.
         strangers.count() <= part
     }
 
-    /// A caller waits in a queue: sets when it is looked whether anything has come, if that is a silent stranger.
+    /// Schedules the media checks for a waiting caller who is a silent guest.
     pub(crate) fn arm_guest_media_timer(&mut self, id: CallId) {
         if self.state.calls.get(&id).and_then(CallRow::silent_guest_leg).is_some() {
             for wait_ms in [limits::SILENT_LOOK_MS, limits::UNHEARD_MS] {
@@ -48,7 +50,7 @@ impl Engine {
         }
     }
 
-    /// Something has come from the far end of a leg: if that is a stranger, agents may be rung now.
+    /// Handles media received on a leg: a silent guest becomes routable.
     pub(crate) fn leg_media_received(&mut self, id: CallId, leg: LegId) {
         let call = self.state.calls.get(&id);
         if call.and_then(CallRow::silent_guest_leg) != Some(leg) {

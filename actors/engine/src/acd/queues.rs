@@ -13,8 +13,8 @@ impl Engine {
         self.state.calls.get_mut(&call)?.visit.as_mut()
     }
 
-    /// Stops keeping a caller for a preferred agent who may no longer serve the caller: a step of
-    /// the queue's rule or another site may ask for other skills.
+    /// Drops the reservation for a preferred agent who is no longer eligible: a relaxation step or a site change may
+    /// require other skills.
     pub(crate) fn drop_ineligible_preference(&mut self, call: CallId) {
         let Some(row) = self.state.calls.get(&call) else {
             return;
@@ -34,8 +34,7 @@ impl Engine {
         }
     }
 
-    /// Takes the steps of the queue's rule that the wait has reached, and sets the
-    /// deadline of the next one.
+    /// Applies the skill relaxation steps that the wait has reached, and schedules the next one.
     pub(crate) fn advance_rule_steps(&mut self, call: CallId) {
         let now = self.state.meta.now;
         let Some(row) = self.state.calls.get(&call).filter(|row| row.is_waiting()) else {

@@ -11,7 +11,7 @@ use strowger_model::time::TimeMs;
 use crate::Engine;
 
 impl Engine {
-    /// Attributes a call to the agent who is signed in at this leg, if the leg now talks with the customer.
+    /// Attributes a call to the agent signed in at this leg, if the leg is now connected to the customer.
     pub(crate) fn add_receiver(&mut self, id: CallId, leg: LegId) -> Option<()> {
         let call = self.state.calls.get(&id).filter(|_| self.has_level(3))?;
         let row = call.leg(leg).filter(|row| !call.is_queue_caller(row))?;
@@ -61,7 +61,7 @@ impl Engine {
         Some(receiver)
     }
 
-    /// Ends the work of an agent whose leg no queue has offered.
+    /// Finishes an agent's handling of a leg that no queue offered.
     pub(crate) fn finish_extension_leg(&mut self, id: CallId, leg: &LegRow) {
         match self.remove_receiver(id, leg.id, leg.ended_at.unwrap_or(self.state.meta.now)) {
             Some(receiver) => _ = self.wrap_up_receiver(id, &receiver),
@@ -88,7 +88,7 @@ impl Engine {
         others.filter_map(|other| self.state.calls.get(other)?.task.as_ref()).any(|task| task.agent == key.1)
     }
 
-    /// Ends an agent's wrap-up, if there is one, because that of the call `id` begins.
+    /// Ends an agent's current wrap-up, if any, because wrap-up for call `id` is starting.
     fn interrupt_wrap_up(&mut self, key: &TenantKey<AgentId>, id: CallId) -> Option<()> {
         if !matches!(self.state.agents.get(key)?.activity, AgentActivity::WrapUp(_)) {
             return None;
@@ -112,7 +112,7 @@ impl Engine {
         if agent.activity == AgentActivity::Idle {
             self.begin_wrap_up(&key, last);
         } else {
-            // The other call goes on, so the outcome is optional.
+            // The other call is still in progress, so the outcome is optional.
             last.awaits_outcome = false;
             agent.workplace.last = Some(last);
             self.mark_fields_pending(&key);

@@ -1,9 +1,8 @@
-//! Calling again soon: a caller who left a queue without an answer has the place back when the same
-//! number enters the same queue in time.
+//! Position recovery on redial: a caller who abandons a queue gets their position back if the same number re-enters it
+//! in time.
 //!
-//! Invariants: a place is taken up once and by one call; no caller waits at a place that is still
-//! kept for somebody else. The kept place decides about turn and score only: figures and records count
-//! each call from its own entry.
+//! Invariants: a saved position is resumed once, by one call; no caller waits at a position that is still saved for
+//! another. It affects only order and score: statistics and CDRs measure each call from its own entry.
 
 use strowger_model::acd::saved_position::{SavedPositionKey, SavedPositionRow, redial_number};
 use strowger_model::deadline::Deadline;
@@ -15,8 +14,7 @@ use strowger_model::time::TimeMs;
 use crate::Engine;
 
 impl Engine {
-    /// A caller has left the queue without an answer: the place is kept for a while. Of two calls
-    /// from one number the better place is kept.
+    /// Saves the position of a caller who abandoned. Of two calls from the same number, the better position is kept.
     pub(crate) fn save_position(&mut self, id: CallId) {
         let Some(call) = self.state.calls.get(&id) else {
             return;
@@ -50,7 +48,7 @@ impl Engine {
         self.state.places.insert(row);
     }
 
-    /// Removes the place kept for this call and returns it, with the time from which the wait counts.
+    /// Removes and returns this caller's saved position, with the time from which the wait counts.
     pub(crate) fn take_saved_position(&mut self, id: CallId, queue: &QueueName) -> Option<(u64, TimeMs)> {
         let call = self.state.calls.get(&id)?;
         let key = (call.tenant.clone(), queue.clone(), redial_number(&self.served_party(call))?);

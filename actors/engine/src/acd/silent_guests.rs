@@ -1,4 +1,4 @@
-//! Strangers in queues from whom nothing has come get only what the other callers leave over.
+//! Queued guests who have sent no media are offered only to agents that no other caller needs.
 
 use strowger_model::acd::agent::AgentActivity;
 use strowger_model::acd::dispatch::AgentSearch;
@@ -11,12 +11,12 @@ use strowger_model::time::TimeMs;
 use crate::Engine;
 
 impl Engine {
-    /// The rule for silent strangers. In each queue, one of them at a time may have an agent: the one who has
-    /// waited longest, after [`limits::SILENT_LOOK_MS`], and an agent whom no other caller could have. The others
-    /// wait. After [`limits::UNHEARD_MS`] their calls end, but not that of the next one while an agent is free.
+    /// Routes silent guests. In each queue, only one at a time may occupy an agent: the longest waiting, after
+    /// [`limits::SILENT_GUEST_POLL_MS`], and only an agent that no other caller can use. After
+    /// [`limits::GUEST_MEDIA_TIMEOUT_MS`] their calls are cleared, except the next in line while an agent is free.
     ///
-    /// This runs when all other callers have been served, so an agent who is free then is left over. True if
-    /// anything has changed.
+    /// This runs after all other callers have been assigned, so any agent still free is spare. Returns whether anything
+    /// changed.
     pub(crate) fn assign_silent_guests(&mut self) -> bool {
         let mut has_changed = false;
         for id in std::mem::take(&mut self.state.batch.silent) {
@@ -45,7 +45,7 @@ impl Engine {
             self.clear_call(id, (Disposition::Abandoned, Cause::UNHEARD));
             return true;
         }
-        // All are looked at together, so that many of them cost no more entries of the log than one.
+        // Align the polls, so that many guests cost no more log entries than one.
         let pause_ms = limits::SILENT_LOOK_MS;
         let next = TimeMs(now.0 - now.0 % pause_ms + pause_ms);
         self.state.set_deadline(next, Deadline::Call(id));
@@ -57,7 +57,7 @@ impl Engine {
         true
     }
 
-    /// The free agents for a silent stranger who is the next one in a queue.
+    /// The spare agents for a silent guest, if that guest is next in line.
     fn left_over_for(
         &self,
         call: &CallRow,
@@ -75,7 +75,7 @@ impl Engine {
         (!agents.is_empty()).then_some((search, agents))
     }
 
-    /// True while a silent stranger of a queue rings at an agent or talks with one.
+    /// Whether a silent guest from this queue is being offered to or connected with an agent.
     fn serves_silent(&self, queue: &TenantKey<QueueName>) -> bool {
         self.state.agents.values().any(|agent| {
             let (AgentActivity::Offered(call) | AgentActivity::Talking(call)) = &agent.activity else {

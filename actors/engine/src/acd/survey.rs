@@ -1,8 +1,7 @@
-//! After the talk: the agent hangs up, and the caller stays on the line for the questions of the queue.
-//! They are a flow of the site, to which the caller is passed on as by a transfer.
+//! Post-call survey: when the agent hangs up, the caller is transferred to the queue's survey, which is a flow of the
+//! site.
 //!
-//! Invariant: a call has one survey at most, so that nobody is led from questions to agents and back for
-//! ever.
+//! Invariant: a call has at most one survey, so it cannot loop between the survey and agents.
 
 use strowger_model::acd::survey::Survey;
 use strowger_model::call::{LegRole, LegRow};
@@ -12,8 +11,7 @@ use strowger_model::pbx::transfer::Transfer;
 use crate::Engine;
 
 impl Engine {
-    /// The leg of a party that talked has ended. True if it was an agent's who has hung up, and the caller
-    /// now hears the questions of the queue.
+    /// Starts the queue's survey if the connected leg that ended was an agent hanging up. Returns whether it started.
     pub(crate) fn try_start_survey(&mut self, id: CallId, leg: &LegRow) -> bool {
         let now = self.state.meta.now;
         let call = self.state.calls.get(&id).zip(leg.cause);

@@ -1,8 +1,7 @@
-//! The tiers of customers, beside their weight: a greeting, the own agent first, and a goal for the wait.
+//! Customer tier features other than weight: a greeting, preferred-agent routing, and a wait time goal.
 //!
-//! No tier keeps others waiting for ever: a caller who has waited as long as the queue lets others go first
-//! (`QueueSpec::age_max_ms`) is served before everybody who came later, whatever the tier
-//! ([`Claim`](strowger_model::acd::assignment::PriorityFactors)).
+//! No tier can starve the others: a caller who has waited `QueueSpec::age_max_ms` is served before all later arrivals,
+//! whatever their tier (see [`PriorityFactors`](strowger_model::acd::assignment::PriorityFactors)).
 
 use strowger_model::call::CallRow;
 use strowger_model::deadline::Deadline;
@@ -13,7 +12,7 @@ use strowger_model::statistics::tally::{Fact, Subject};
 use crate::Engine;
 
 impl Engine {
-    /// How the customer of a call is served; `None` if there is nothing beside the weight of the tier.
+    /// The tier settings for a call's customer; `None` if the tier has only a weight.
     fn tier_of(&self, call: &CallRow) -> Option<&TierSpec> {
         self.site(&call.tenant)?.tier_spec(call.tier.as_deref())
     }
@@ -25,20 +24,20 @@ impl Engine {
         site.clients.get(site.client_of_queue(queue)?)?.greeting
     }
 
-    /// The greeting of the customer's tier. Somebody who was passed on has heard one.
+    /// The greeting of the customer's tier. A transferred caller has already been greeted.
     pub(crate) fn tier_greeting(&self, id: CallId) -> Option<BlobId> {
         let call = self.state.calls.get(&id);
         let call = call.filter(|call| call.transfers.is_empty())?;
         self.tier_of(call)?.greeting
     }
 
-    /// So long a customer waits for the own agent before others may serve, ms, if the tier says so.
+    /// How long the tier reserves a customer for their preferred agent, in ms, if configured.
     pub(crate) fn preferred_agent_wait_ms(&self, call: &CallRow) -> Option<u64> {
         self.tier_of(call)?.own_agent_ms
     }
 
-    /// Counts for the customer's tier how a caller has left a queue. The goal of the tier counts in the place of the
-    /// queue's target. The figures of a tier have a caller when the wait is over.
+    /// Records a queue departure in the tier's statistics, using the tier's goal instead of the queue's service level
+    /// target. A caller is counted as entered only when the wait ends.
     pub(crate) fn count_tier(&mut self, id: CallId, wait_ms: u64, fact: Fact) {
         let Some(call) = self.state.calls.get(&id) else {
             return;
@@ -59,8 +58,8 @@ impl Engine {
         self.count(subject, now, fact);
     }
 
-    /// Keeps a caller for an agent for a while, if the queue grants that and the agent is at work
-    /// and may serve; false if not.
+    /// Temporarily reserves a caller for an agent. Returns false unless the queue allows it and the agent is working
+    /// and eligible.
     pub(crate) fn reserve_for_agent(&mut self, call: CallId, agent: &AgentId) -> bool {
         let now = self.state.meta.now;
         let Some(row) = self.state.calls.get(&call) else {

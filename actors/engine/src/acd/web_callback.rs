@@ -1,7 +1,7 @@
 //! Admits "call me back" requests as queue callbacks.
 //!
-//! Anybody can enter any number, so the limits against toll fraud and harassment are enforced here, cluster-wide. An
-//! admitted request is dialled only for a free agent, within the usual spending limits, and gets no VIP priority.
+//! Anyone can enter any number, so the toll fraud and harassment limits are enforced here, cluster-wide. An admitted
+//! request is dialled only when an agent is free, is subject to the normal spending limits, and gets no VIP priority.
 
 use strowger_model::acd::callback::CallbackRow;
 use strowger_model::acd::web_callback::{WebCallback, WebCallbackLog};
@@ -37,7 +37,7 @@ impl Engine {
             return Ok(());
         }
         self.count_web_callback(rows, request, spec.chat.callbacks_per_day)?;
-        // The agent talks to whoever owns the number, so the screen pop reveals nothing to the visitor.
+        // The agent is connected to the number's owner, so the screen pop reveals nothing to the web visitor.
         let mut customers = customers_by_number(&*rows, tenant, *number).into_iter();
         let customer = customers.find(|one| one.is_visible_to(site.client_of_queue(&spec.queue)));
         let (id, now) = (CallId(self.mint_id()), self.state.meta.now);
@@ -58,7 +58,7 @@ impl Engine {
         if !spec.chat.callback_numbers.iter().any(|prefix| e164.starts_with(prefix.as_str())) {
             return Err("the number is not in `callback_numbers`");
         }
-        // A dial prefix is put before the number in national format.
+        // With a dial prefix, the number is dialled in national format.
         let numbering = &site.numbering;
         let dialled = match e164.strip_prefix(&format!("+{}", numbering.country)) {
             _ if rule.prefix.is_empty() => e164.clone(),
@@ -67,7 +67,7 @@ impl Engine {
         };
         let from = Caller {
             number: dialled,
-            // It marks an external party. The trunk that reaches it replaces the name.
+            // Placeholder that marks an external party; replaced by the trunk that carries the call.
             trunk: Some(TrunkName::from("web")),
             e164: Some(number),
             ..Caller::default()
@@ -85,6 +85,7 @@ impl Engine {
         let (key, now) = (tenant_key(&request.tenant, request.account.as_str()), self.state.meta.now);
         let mut log: WebCallbackLog = read_row(rows, Table::WebCallback, &key).unwrap_or_default();
         log.requests.retain(|(at, _)| now.since(*at) < limits::DAY_MS);
+        // Only 16 bits are stored, too few to identify the number. Numbers that collide merely share a limit.
         let [high, low, ..] = *blake3::hash(request.number.to_string().as_bytes()).as_bytes();
         let digest = u16::from_be_bytes([high, low]);
         if log.requests.len() >= per_day || self.state.callbacks.len() >= limits::CALLBACKS {

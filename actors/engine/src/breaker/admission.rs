@@ -12,18 +12,17 @@ use strowger_state::breaker::trunk_key;
 
 use crate::Engine;
 
-/// Each refund delays an item's turn to probe by this much, so that probes rotate.
+/// Each refund delays an item's next probe by this much, so that probes rotate among items.
 const ROTATION_MS: u64 = 600;
-/// Refunds beyond these add no delay.
+/// Refunds beyond this count add no further delay.
 const ROTATION_STEPS: u32 = 50;
 
 #[derive(Clone, Copy)]
 pub(crate) struct DialTarget<'a> {
     /// The dial string.
     pub(crate) to: &'a str,
-    /// The only trunk that it may use.
+    /// Restricts the call to this trunk.
     pub(crate) trunk: Option<&'a TrunkName>,
-    /// The item's refunds.
     pub(crate) refunds: Refunds,
 }
 
@@ -31,6 +30,7 @@ impl Engine {
     pub(crate) fn dial_hold(&self, site: &Site, target: DialTarget<'_>) -> Option<DialHold> {
         let trunks = self.candidate_trunks(site, target, 0);
         let holds = trunks.iter().map(|trunk| self.trunk_hold(site, trunk, target.refunds));
+        // One trunk without a hold is enough to dial, so any `None` short-circuits.
         let holds: Vec<DialHold> = holds.collect::<Option<_>>()?;
         holds.into_iter().min_by_key(|hold| (hold.cause != HoldCause::Paced, hold.until))
     }
@@ -45,6 +45,7 @@ impl Engine {
         let trunk = trunks.find(|trunk| self.trunk_hold(&site, trunk, target.refunds).is_none())?;
         let (key, cps_out) = (trunk_key(&trunk), self.cps_out(&trunk));
         if self.state.breakers.get(&key).map_or(cps_out, |row| row.automatic_rate(cps_out, now)).is_some() {
+            // Reserve the slot on admission, because the call may ring its agent before it dials.
             take_slot(&mut self.breaker_mut(&key).admitted, now, now);
         }
         self.claim_probe(id, &trunk)
@@ -78,13 +79,15 @@ impl Engine {
         } else {
             let row = self.state.breakers.get(&trunk_key(trunk))?;
             let rate = row.automatic_rate(self.cps_out(trunk), now);
+            // Neither window is complete: an admitted call may not have dialled yet, and a manual call dials without
+            // admission.
             let slot = next_slot(&row.admitted, rate, now).max(next_slot(&row.dialled, rate, now));
             (HoldCause::Paced, slot?)
         };
         Some(DialHold { provider: CallProvider::Trunk(trunk.1.clone()), cause, until: until.min(recheck) })
     }
 
-    /// Lets a callback rest while no trunk can take it. `None` if it may start.
+    /// Defers a callback while no trunk can carry it. `None` if it may start.
     pub(crate) fn hold_callback(&mut self, origin: CallId) -> Option<()> {
         let row = self.state.callbacks.get(&origin).filter(|row| row.from.extension.is_none())?;
         let site = self.site(&row.tenant)?;

@@ -1,6 +1,6 @@
-//! Feeds a bot's breaker. Only bots that a campaign uses have one.
+//! Feeds session results into a bot's circuit breaker. Only bots used by a campaign have one.
 //!
-//! A probe has no callee, and may pass where real sessions fail. It only half-opens the breaker for a trial call.
+//! A probe has no callee, and may pass where real sessions fail, so it only half-opens the breaker for a trial call.
 
 use strowger_model::breaker::{BreakerRow, CallProvider, FailedItem};
 use strowger_model::call::CallRow;
@@ -15,7 +15,7 @@ use crate::Engine;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum SessionFault {
-    /// An error before any response, which can only be the bot's.
+    /// An error before any response, which only the bot can have caused.
     Refused,
     /// No response in time. The bot may have waited for the callee to speak.
     Silent,
@@ -41,7 +41,7 @@ impl Engine {
         self.judge_bot_session(id, &BotStatus::Completed, "")
     }
 
-    /// Judges the next status of a call's bot session. `Connecting` stands for the end of the call.
+    /// Updates the breaker with the new status of a call's bot session. `Connecting` denotes the end of the call.
     pub(crate) fn judge_bot_session(&mut self, id: CallId, status: &BotStatus, error: &str) -> Option<()> {
         use BotFailure::{Disconnected, Idle, InvalidMessage, MaxDuration, Timeout, Unreachable};
         let call = self.state.calls.get(&id).filter(|_| self.has_level(3))?;
@@ -58,6 +58,8 @@ impl Engine {
                 }
                 let dial = self.auto_dial_mut(id).filter(|dial| dial.bot_served != Some(true))?;
                 (dial.bot_served, dial.bot_active_at, dial.refund) = (Some(true), Some(now), None);
+                // The bot may still fail soon after its first response, so the session is confirmed only after this
+                // delay.
                 self.state.set_deadline(now.plus(limits::BOT_PROOF_MS), Deadline::Call(id));
                 return Some(());
             }
@@ -97,7 +99,7 @@ impl Engine {
         }
         let was_refunded = self.auto_dial_of(id).is_some_and(|dial| dial.refunds.rung > 0);
         let row = self.breaker_mut(key);
-        // A bot that works for others and fails the same task again rejects that task.
+        // If an otherwise healthy bot fails the same task again, the failure is charged to the task.
         let is_charged =
             matches!(fault, SessionFault::Hangup | SessionFault::Aborted) || was_refunded && row.open.is_none();
         row.add_failure(FailedItem {
@@ -125,7 +127,7 @@ impl Engine {
         Some(())
     }
 
-    /// True if enough sessions have failed, and no working one lies between them.
+    /// Whether enough sessions have failed with no active session between them.
     fn has_bot_streak(&self, key: &BreakerKey, failed: CallId) -> bool {
         let legs = self.state.breakers.get(key).and_then(BreakerRow::tripping_legs);
         let (Some((first, last)), CallProvider::Bot(bot)) = (legs, &key.1) else {
@@ -138,7 +140,7 @@ impl Engine {
         })
     }
 
-    /// Refunds the ringing calls that would meet a failed bot, and returns them for cancellation.
+    /// Refunds the ringing calls that would reach a failed bot, and returns them for cancellation.
     pub(crate) fn refund_calls_to_failed_bots(&mut self) -> Vec<CallId> {
         let failed_bot = |call: &CallRow| {
             call.auto_dialling()?;

@@ -1,4 +1,4 @@
-//! Circuit breakers: the rules that `apply` runs.
+//! Circuit breaker state transitions.
 
 pub(crate) mod admission;
 mod bots;

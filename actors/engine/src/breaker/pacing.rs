@@ -1,4 +1,4 @@
-//! The gate before an outbound leg: the trunk's breaker and `cps_out`.
+//! Admission checks for an outbound leg: the trunk's breaker and `cps_out`.
 
 use strowger_model::breaker::dial::{DialProgress, Refund};
 use strowger_model::breaker::{next_slot, take_slot};
@@ -24,15 +24,17 @@ impl Engine {
         })
     }
 
-    /// When `cps_out` lets this call use the trunk; `None` = now. A manual call that cannot wait always passes.
+    /// When `cps_out` next allows this call on the trunk; `None` means now. A manual call that cannot wait always
+    /// passes.
     pub(crate) fn next_dial_slot(&self, id: CallId, trunk: &TenantKey<TrunkName>) -> Option<TimeMs> {
         let rate = self.cps_out(trunk)?;
+        // Failover between the destinations of one trunk never waits for a slot.
         let call = self.state.calls.get(&id).filter(|call| !call.has_tried(&trunk.1))?;
         let slot = next_slot(&self.state.breakers.get(&trunk_key(trunk))?.dialled, Some(rate), self.state.meta.now);
         slot.filter(|_| call.auto_dialling().is_some() || call.can_wait_for_slot() || call.is_ringing_customer())
     }
 
-    /// Lets a call wait for a slot, ahead of new automatic calls. False if it cannot wait.
+    /// Queues a call for a slot, ahead of new automatic calls. Returns false if it cannot wait.
     pub(crate) fn wait_for_slot(&mut self, id: CallId, trunk: &TenantKey<TrunkName>, slot: TimeMs) -> bool {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get_mut(&id).filter(|call| call.can_wait_for_slot()) else {
@@ -70,6 +72,7 @@ impl Engine {
         let now = self.state.meta.now;
         self.trunk_outage(trunk).filter(|open| open.probe_at <= now)?;
         self.auto_dial_mut(id)?.probe = Some(trunk.1.clone());
+        // Keeps other calls from probing meanwhile, yet allows another probe if this one yields no result.
         self.breaker_mut(&trunk_key(trunk)).open.as_mut()?.probe_at = now.plus(limits::PROBE_TIMEOUT_MS);
         Some(())
     }

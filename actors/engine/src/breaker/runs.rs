@@ -11,16 +11,17 @@ use strowger_state::breaker::BreakerKey;
 
 use crate::Engine;
 
-/// Stands for the status of a ring timeout, whichever side ends the call.
+/// Pseudo-status for a ring timeout, whichever side ends the call.
 pub(super) const NO_ANSWER: u16 = 0;
 
 impl Engine {
-    /// An answer clears the trunk of every failure that was dialled before it.
+    /// An answer clears the trunk's failures from all earlier-dialled legs.
     pub(super) fn record_trunk_answer(&mut self, key: &BreakerKey, dialled: (LegId, TimeMs)) -> Option<()> {
         self.accept_leg(key, dialled);
         let (results, leg) = (&mut self.state.breakers.get_mut(key)?.results, dialled.0);
         if !is_answered_since(results, leg) {
             results.retain(|one| one.leg > leg);
+            // The answer stays as a marker, so that late results of earlier-dialled legs cannot start a run.
             results.insert(0, CalleeResult { leg, status: None, charged: None });
         }
         Some(())
@@ -40,7 +41,7 @@ impl Engine {
         let result = CalleeResult { leg: dialled.0, status, charged: call.task.as_ref().map(|task| (task.id, id)) };
         if self.breaker_mut(key).run_status() != status {
             self.accept_leg(key, dialled);
-            // The second pass over a list may consist of its dead numbers alone.
+            // A second pass over a list may contain only unreachable numbers.
             if refunds.known_status == status {
                 return None;
             }
@@ -52,6 +53,7 @@ impl Engine {
         let reason = format!("{reason} on every call");
         let open = self.open_breaker(key, &reason);
         open.run_status = status;
+        // Only a failed probe increases the backoff, not the calls that were in flight when the breaker opened.
         if probe.as_ref() == Some(&key.1) {
             open.back_off(now);
         }
@@ -59,7 +61,7 @@ impl Engine {
         refunds.rung_refund(format!("{}: {reason}", key.1))
     }
 
-    /// Records a result, and takes out its run if that is long enough.
+    /// Records a result. If its run is long enough, clears the history and returns the run.
     fn extend_run(&mut self, key: &BreakerKey, result: CalleeResult) -> Option<Vec<CalleeResult>> {
         let (leg, status) = (result.leg, result.status);
         let results = &mut self.breaker_mut(key).results;
@@ -69,13 +71,14 @@ impl Engine {
         if results.len() >= limits::BREAKER_RESULTS {
             results.remove(0);
         }
+        // Results arrive out of order, but a run is defined in dial order.
         results.insert(results.partition_point(|one| one.leg < leg), result);
         let length = if status == Some(NO_ANSWER) { limits::IDENTICAL_NO_ANSWERS } else { limits::IDENTICAL_RESULTS };
         let results = &self.state.breakers.get(key)?.results;
         let run = results
             .chunk_by(|one, next| one.status == next.status)
             .find(|run| run.len() >= length && run.iter().any(|one| one.leg == leg))?;
-        // Dead numbers fail first, while the calls between them still ring.
+        // Invalid numbers fail first, while the calls dialled between them are still ringing.
         let live: Vec<LegId> = self.automatic_legs(key).collect();
         run.chunk_by(|one, next| !live.iter().any(|leg| (one.leg..next.leg).contains(leg)))
             .find(|part| part.len() >= length)?;

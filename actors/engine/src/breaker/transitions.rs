@@ -20,13 +20,13 @@ pub(super) fn breaker_of(call: &CallRow, leg: &LegRow) -> Option<BreakerKey> {
 }
 
 impl Engine {
-    /// The automatic state of a call that is live, or ended in this entry.
+    /// The auto-dial state of a call that is live or ended in this log entry.
     pub(crate) fn auto_dial_of(&self, id: CallId) -> Option<&AutoDial> {
         let closed = || self.state.batch.closed_calls.iter().rfind(|call| call.id == id);
         self.state.calls.get(&id).or_else(closed)?.auto_dial.as_deref()
     }
 
-    /// The refund for a call that ends like this, if it costs no attempt.
+    /// The refund for a call with this disposition, if it does not consume an attempt.
     pub(crate) fn refund_of(&self, id: CallId, how: Disposition) -> Option<Refund> {
         self.auto_dial_of(id)?.refund_for(how)
     }
@@ -68,8 +68,9 @@ impl Engine {
         })
     }
 
-    /// Forgets the failures that were dialled before a successful leg, and closes the breaker if none remain.
+    /// Clears the failures dialled before a successful leg, and closes the breaker if none remain.
     pub(super) fn accept_leg(&mut self, key: &BreakerKey, accepted: (LegId, TimeMs)) -> Option<()> {
+        // Results arrive out of dial order, and an older success must not replace a newer one.
         self.state.breakers.get(key).filter(|row| row.accepted < Some(accepted))?;
         let row = self.breaker_mut(key);
         row.accepted = Some(accepted);
@@ -103,7 +104,7 @@ impl Engine {
         });
     }
 
-    /// Allows a probe at once, because the trunk may have been repaired.
+    /// Allows a probe immediately, because the trunk may have been repaired.
     pub(crate) fn expedite_probe(&mut self, trunk: &TenantKey<TrunkName>) {
         let (now, key) = (self.state.meta.now, trunk_key(trunk));
         if let Some(open) = self.state.breakers.get_mut(&key).and_then(|row| row.open.as_mut()) {

@@ -1,7 +1,7 @@
-//! Feeds a trunk's breaker with the results of its legs, and decides who pays for a failed one.
+//! Feeds leg results into a trunk's circuit breaker, and attributes each failure to the trunk or the item.
 //!
-//! A response alone cannot tell an outage from a bad number. An item is therefore blamed by comparison: it fails,
-//! the trunk accepts another call, and it fails again while nothing else does.
+//! A response alone cannot distinguish an outage from a bad number. An item is therefore blamed by comparison: it
+//! fails, the trunk accepts another call, and it fails again while nothing else does.
 
 use strowger_model::breaker::classify::{SetupPhase, SipScope, classify};
 use strowger_model::breaker::dial::{AutoDial, CarrierResponse, DialProgress, Refund, Refunds};
@@ -18,7 +18,7 @@ use super::runs::NO_ANSWER;
 use super::transitions::breaker_of;
 use crate::Engine;
 
-/// A leg of an automatic call that may have failed by the carrier's fault.
+/// A failed leg of an automatic call, possibly the carrier's fault.
 struct Failure {
     call: CallId,
     task: Option<TaskId>,
@@ -41,16 +41,16 @@ struct Diagnosis {
 enum Evidence {
     /// The trunk has accepted no call since the item first failed.
     None,
-    /// It has, but other items fail too, or the carrier may be throttling.
+    /// The trunk has accepted a call, but other items fail too, or the carrier may be throttling.
     Inconclusive,
-    /// Only items fail that an outage has hit before.
+    /// The only failing items were previously hit by an outage.
     Weak,
-    /// It has failed before, and without any outage.
+    /// The item has failed before, outside any outage.
     Strong,
 }
 
 impl Engine {
-    /// Notes a response on the current leg of an automatic call.
+    /// Records a response on the current leg of an automatic call.
     pub(crate) fn carrier_responded(&mut self, id: CallId, leg: LegId, response: CarrierResponse) -> Option<()> {
         let now = self.state.meta.now;
         let call = self.state.calls.get(&id)?;
@@ -62,6 +62,7 @@ impl Engine {
             return Some(());
         }
         (dial.progress.has_progress, dial.may_have_rung) = (true, true);
+        // The callee may now have noticed the call, which voids a refund that assumed otherwise.
         dial.refund.take_if(|refund| !refund.has_rung);
         if response == CarrierResponse::Ringing {
             let since = *dial.progress.ringing_at.get_or_insert(now);
@@ -82,7 +83,7 @@ impl Engine {
         self.accept_leg(&key, accepted)
     }
 
-    /// Judges the answer (`None`) or the failure of a call's last leg on a trunk.
+    /// Updates the breaker with the answer (`None`) or failure of a call's last trunk leg.
     pub(crate) fn judge_trunk_leg(&mut self, id: CallId, leg: LegId, cause: Option<Cause>) -> Option<()> {
         let call = self.state.calls.get(&id)?;
         let row = call.leg(leg)?;
@@ -136,6 +137,7 @@ impl Engine {
     /// Returns the refund, or `None` if the item spends an attempt.
     fn assign_blame(&mut self, key: &BreakerKey, failure: &Failure) -> Option<Refund> {
         let Failure { dial, scope, .. } = failure;
+        // A number that repeats the status it was last blamed for says nothing about the trunk.
         if *scope == SipScope::Ambiguous
             && dial.refunds.known_status == Some(failure.status)
             && self.breaker_mut(key).open.is_none()
@@ -157,6 +159,7 @@ impl Engine {
         };
         let streak = &mut self.breaker_mut(key).streak;
         let is_alone = *scope != SipScope::Account && streak.iter().all(|one| one.item == dial.item);
+        // Without other calls to compare with, a bad number looks like an outage, so its refunds are capped.
         if strikes_max.is_some_and(|max| refunds.strikes >= max) || is_alone && refunds.count > limits::LONE_REFUNDS {
             streak.retain(|one| one.item != dial.item);
             if streak.is_empty() {
@@ -181,6 +184,8 @@ impl Engine {
 
     fn evidence_against(&self, key: &BreakerKey, failure: &Failure) -> Option<Evidence> {
         let (row, first) = (self.state.breakers.get(key)?, failure.dial.refunds.first?);
+        // Leg and call ids both contain the log index, so this requires a leg dialled since the item's first failed
+        // call.
         let (_, accepted_at) = row.accepted.filter(|(leg, _)| leg.index() >= first.index())?;
         // The carrier may limit calls per second, or concurrent calls.
         let may_throttle =
@@ -198,6 +203,7 @@ impl Engine {
     fn extend_streak(&mut self, key: &BreakerKey, failure: &Failure, is_suspect: bool) {
         let (now, is_ambiguous) = (self.state.meta.now, failure.scope == SipScope::Ambiguous);
         let row = self.breaker_mut(key);
+        // The trunk has accepted a leg that was dialled later, so this failure is out of date.
         if row.accepted.is_some_and(|(leg, _)| leg > failure.leg) {
             return;
         }
@@ -228,7 +234,7 @@ fn has_rung(progress: &DialProgress, now: TimeMs) -> bool {
     progress.ringing_at.is_some_and(|at| now.since(at) >= limits::RINGING_PROOF_MS)
 }
 
-/// `None` if the leg's end says nothing about the trunk.
+/// Classifies a failed leg. `None` if its end implies nothing about the trunk.
 fn diagnose(leg: &LegRow, progress: &DialProgress, cause: Cause, at: TimeMs) -> Option<Diagnosis> {
     let (age_ms, response) = (at.since(leg.started_at), progress.response.as_ref());
     let has_timed_out = age_ms >= limits::NO_PROGRESS_MS;
@@ -258,7 +264,7 @@ fn diagnose(leg: &LegRow, progress: &DialProgress, cause: Cause, at: TimeMs) -> 
         SetupPhase::Delayed
     };
     let scope = match response {
-        // The cause is our own, and the carrier had taken the call.
+        // The cause is locally generated, and the carrier had accepted the call.
         None if has_rung(progress, at) || progress.has_progress && cause.status == 408 => SipScope::Callee,
         None if cause == UNREACHABLE => SipScope::Account,
         Some(_) if progress.has_progress && cause == Cause::SILENCE => SipScope::Callee,

@@ -1,9 +1,7 @@
-//! Actions by command: somebody at a screen, or a program, does something to an agent, a call or a node. The transfers
-//! among them are carried out here: a party is passed on.
+//! Dispatches operator and API actions on agents, calls and nodes, and implements the transfer and conference actions.
 //!
-//! A transfer works as if a party of the talk had pressed the transfer button, with that party's rights to
-//! dial. Only, that party is let go by the exchange, because its phone has not asked. Others are added
-//! to a talk here as well.
+//! A commanded transfer behaves as if a connected party had pressed the transfer button, with that party's dialling
+//! permissions. The difference is that the PBX releases the transferor, whose phone did not request the transfer.
 
 use strowger_model::call::join::OtherLeg;
 use strowger_model::call::{CallRow, Caller, Cause, LegRow};
@@ -16,12 +14,12 @@ use strowger_model::ports::Rows;
 use crate::Engine;
 use crate::pbx::transfer::TransferMode;
 
-/// The party with whose rights a transfer is dialled.
+/// How rejections refer to the party whose permissions apply to a transfer.
 const PASSES_ON: &str = "the party that passes it on";
-/// The same where somebody is added to a talk.
+/// How rejections refer to the party who adds another to a call.
 const ADDS: &str = "the party that adds it";
 
-/// Why nobody takes the call, in words. `by` is the party with whose rights it was dialled.
+/// Describes why the destination refused the call. `by` is the party whose permissions applied.
 fn words(cause: Cause, by: &str) -> String {
     let words = match cause {
         Cause::PLACE_TAKEN => "another call is parked there",
@@ -45,8 +43,7 @@ fn words(cause: Cause, by: &str) -> String {
 }
 
 impl Engine {
-    /// The leg of the party that passes the other one on: the one at `by`, or else the called party
-    /// rather than the caller.
+    /// The transferor's leg: the party at `by`, or else the called party in preference to the caller.
     fn passes_on(&self, call: &CallRow, by: Option<&Extension>) -> Option<LegId> {
         let is_meant = |leg: &&LegRow| {
             let own = by.is_none_or(|by| self.party_at(call, leg).extension.as_ref() == Some(by));
@@ -56,7 +53,7 @@ impl Engine {
         talking.last().map(|leg| leg.id)
     }
 
-    /// Passes on a party of a talk, at once or after a question.
+    /// Starts a blind or attended transfer of a connected party.
     pub(crate) fn transfer(
         &mut self,
         tenant: &TenantId,
@@ -94,7 +91,7 @@ impl Engine {
         (id, consult): (CallId, CallId),
         by: &Extension,
     ) -> Result<(), Rejection> {
-        // A room is always the transfer target.
+        // A conference is always the transfer target.
         let is_room = self.state.calls.get(&id).is_some_and(|call| self.transfer_room(call).is_some());
         let (id, consult) = if is_room { (consult, id) } else { (id, consult) };
         let (row, _) = self.call_and_agent(tenant, consult, None)?;
@@ -105,7 +102,7 @@ impl Engine {
         self.transfer(tenant, id, (self.consulted_number(other), TransferMode::There(other)), Some(by))
     }
 
-    /// Parks a party of a talk: at this place, or at the first that is free.
+    /// Parks a connected party in `slot`, or in the first free one.
     pub(crate) fn park_by_command(
         &mut self,
         tenant: &TenantId,
@@ -131,15 +128,15 @@ impl Engine {
         self.transfer(tenant, id, (place, TransferMode::Nobody), by)
     }
 
-    /// The leg of the party that asks a third one in this call, and has dialled its number.
+    /// The leg of the party that is consulting in this call and has finished dialling.
     fn asks_there(&self, tenant: &TenantId, id: CallId) -> Result<LegId, Rejection> {
         let call = self.state.calls.of_tenant(tenant, id)?;
         let asks = call.consulting_leg().filter(|leg| !call.is_dialling_consult(*leg));
         asks.ok_or_else(|| Rejection::Conflict(format!("nobody is being asked in {id}")))
     }
 
-    /// Connects the party on hold with the one that was asked, and lets go the one that asked. While
-    /// it still rings there, the party on hold is passed on as if nobody had asked.
+    /// Connects the held party to the consulted party, and releases the transferor. If the target is still ringing,
+    /// this becomes a blind transfer.
     pub(crate) fn complete_transfer(&mut self, tenant: &TenantId, id: CallId) -> Result<(), Rejection> {
         let leg = self.asks_there(tenant, id)?;
         let asked = self.state.calls.get(&id).and_then(|call| call.consult_peer(leg));
@@ -150,8 +147,8 @@ impl Engine {
         Ok(())
     }
 
-    /// The party of a talk that adds others to it: the one at `by`, or else the called party rather
-    /// than the caller.
+    /// The party on whose behalf others are added: the one at `by`, or else the called party in preference to the
+    /// caller.
     fn adds(&self, call: &CallRow, by: Option<&Extension>) -> Option<Caller> {
         let is_meant = |leg: &&LegRow| {
             let own = self.party_at(call, leg).extension;
@@ -164,8 +161,7 @@ impl Engine {
         adds.map(|leg| self.party_at(call, leg))
     }
 
-    /// Lets more than two talk: the party that was asked in this call, or else the one at the number
-    /// `to`, which is called now.
+    /// Starts or extends an ad hoc conference: dials `to`, or without it adds the consulted party.
     pub(crate) fn conference_by_command(
         &mut self,
         tenant: &TenantId,
@@ -180,7 +176,7 @@ impl Engine {
         };
         let call = self.state.calls.of_tenant(tenant, id)?;
         if let Some(room) = call.dial_in_instructions() {
-            // Its PIN, its tones and its limit hold for everybody.
+            // Adding parties would bypass the room's PIN, tones and participant limit.
             return Err(Rejection::Conflict(format!("{id} is in {room}")));
         }
         let parties = call.connected_legs().count();
@@ -198,8 +194,7 @@ impl Engine {
         added.map_err(|cause| Rejection::Conflict(format!("{to} does not join {id}: {}", words(cause, ADDS))))
     }
 
-    /// Ends the question: the party that asked talks with the one on hold again, or with the one that was to type
-    /// secret digits.
+    /// Cancels a consultation or secure DTMF capture, and reconnects the original parties.
     pub(crate) fn reconnect_by_command(&mut self, tenant: &TenantId, id: CallId) -> Result<(), Rejection> {
         let call = self.state.calls.get(&id).filter(|call| call.tenant == *tenant);
         if call.is_some_and(|call| call.secure_dtmf_requester().is_some()) {

@@ -1,6 +1,6 @@
-//! Answer confirmation ("press 1 to accept"), which keeps a mobile's voicemail from taking a call.
+//! Answer confirmation ("press 1 to accept"), which prevents a mobile's voicemail from answering a call.
 //!
-//! The stage learns of the answer only with the digit, so the other phones ring on until then.
+//! The stage sees the answer only once the digit is pressed, so the other phones keep ringing until then.
 
 use strowger_model::call::Cause;
 use strowger_model::call::external::ACCEPT;
@@ -13,7 +13,7 @@ use crate::Engine;
 use crate::call::stages::handler;
 
 impl Engine {
-    /// Holds back the answer of a leg. `None` if it needs no confirmation.
+    /// Defers a leg's answer until it is confirmed. `None` if it needs no confirmation.
     pub(crate) fn await_confirmation(&mut self, id: CallId, leg: LegId) -> Option<()> {
         self.state.calls.leg(id, leg)?.external.as_ref()?.confirm?;
         let row = self.state.calls.leg_mut(id, leg)?;

@@ -1,4 +1,4 @@
-//! Call data: what a flow collected or a CTI application sets, and how it is passed on in a transfer.
+//! Call data: values collected by a flow or set by a CTI application, and their propagation on transfer.
 
 use strowger_model::call::data::{Variables, failed_verification, is_private};
 use strowger_model::command::Rejection;
@@ -38,6 +38,7 @@ impl Engine {
                 Attribute::Sms(..) => {}
                 Attribute::Skill(rule) => call.data.skill = rule,
                 Attribute::Priority(priority) => {
+                    // Apply only the difference, so that a flow that sets the priority again does not accumulate it.
                     call.priority += priority - call.data.priority;
                     call.data.priority = priority;
                 }
@@ -45,8 +46,8 @@ impl Engine {
         }
     }
 
-    /// Sends a flow's SMS, once per call even if the caller repeats the flow. An untrusted caller ID gets none: it may be
-    /// somebody else's.
+    /// Sends a flow's SMS, once per call even if the caller repeats the flow. None is sent to an untrusted caller ID,
+    /// which may be spoofed.
     fn text_caller(&mut self, id: CallId, account: &AccountId, text: &str) -> Option<()> {
         let call = self.state.calls.get(&id).filter(|call| !failed_verification(&call.data.variables))?;
         let party = self.served_party(call);
@@ -62,8 +63,8 @@ impl Engine {
         Some(())
     }
 
-    /// Attaches the customers that flows named in this command. It runs before assignment, so
-    /// tier and preferred agent count for the first offer.
+    /// Attaches the customers that flows identified in this command. Runs before assignment, so tier and preferred
+    /// agent apply to the first offer.
     pub(crate) fn identify_customers(&mut self, rows: &dyn Rows) {
         for (id, customer) in std::mem::take(&mut self.state.batch.identified) {
             self.identify_customer(rows, id, customer);
@@ -82,8 +83,8 @@ impl Engine {
         Some(())
     }
 
-    /// A party moves to another call, and takes its variables along, unless that call belongs to another
-    /// customer or client: erasure and client scope would not cover them there.
+    /// Copies call variables when a party moves to another call, unless that call belongs to another customer or
+    /// client: erasure and client scope would not cover them there.
     pub(crate) fn inherit_data(&mut self, from: CallId, to: CallId) {
         let Some((source, target)) = self.state.calls.get(&from).zip(self.state.calls.get(&to)) else {
             return;
@@ -114,6 +115,7 @@ impl Engine {
         };
         let mut variables = call.data.variables.clone();
         merge(&mut variables);
+        // A call that is already over the limit may still update or remove variables.
         if variables.len() > limits::CALL_VARIABLES.max(call.data.variables.len()) {
             return Err(Rejection::Conflict(format!("{id} would have more than {} variables", limits::CALL_VARIABLES)));
         }

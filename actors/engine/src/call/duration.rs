@@ -1,5 +1,5 @@
-//! Maximum call duration. It counts from the answer of each leg, so a transfer does not restart it and each
-//! party of a conference has the full time.
+//! Maximum call duration. It runs from each leg's answer, so a transfer does not restart it and each conference
+//! participant gets the full time.
 //!
 //! Invariant: it never ends an emergency call or a possible emergency callback.
 
@@ -21,7 +21,7 @@ impl Engine {
         }
     }
 
-    /// Otherwise the deadlines of ended calls would pile up for hours.
+    /// Cancels the warning, so that deadlines of ended calls do not pile up for hours.
     pub(crate) fn disarm_duration(&mut self, id: CallId, leg: LegId) {
         if let Some((warn_at, _)) = self.duration_times(id, leg) {
             self.cancel_deadline(warn_at, Deadline::DurationWarning(id, leg));
@@ -29,6 +29,7 @@ impl Engine {
     }
 
     pub(crate) fn duration_warning_due(&mut self, id: CallId, leg: LegId) {
+        // The leg may have moved to another call since the deadline was set.
         let (id, now) = (self.joined_call(leg).unwrap_or(id), self.state.meta.now);
         let Some((warn_at, _)) = self.enforced_duration(id, leg) else {
             return;
@@ -63,7 +64,7 @@ impl Engine {
         }
     }
 
-    /// When a leg is warned and when it ends.
+    /// The times of a leg's warning tone and cutoff.
     fn duration_times(&self, id: CallId, leg: LegId) -> Option<(TimeMs, TimeMs)> {
         let call = self.state.calls.get(&id)?;
         let max_ms = Some(self.site(&call.tenant)?.max_call_ms).filter(|ms| *ms > 0)?;

@@ -1,13 +1,12 @@
-//! Two calls become one: a leg that is up goes on in another call. So a party that talks with two
-//! others, each in a call of its own, connects these two (attended transfer, RFC 5589 §7). Pickup and
-//! parking use it as well.
+//! Joins two calls by moving an established leg from one to the other. This implements attended transfer (RFC 5589 §7),
+//! where a party with two calls connects its two peers, as well as pickup and parking.
 //!
-//! Invariants: a leg is live in one call only; only a party of both calls joins them; the call that
-//! gave a party away ends, and its record names the call in which that party talks on.
+//! Invariants: a leg is live in only one call; only a party to both calls can join them; the source call ends, and its
+//! CDR references the call that the party moved to.
 //!
-//! The owner of the other call takes the leg as it is, or from its checkpoint if another node had it.
-//! Events of the leg that the old owner still reports are merged into the other call.
-//! A leg that still rings has no checkpoint, so it joins only a call of the same node.
+//! The destination call's owner adopts the leg directly, or from its checkpoint if it was on another node. Leg events
+//! still reported by the old owner are merged into the destination call. A ringing leg has no checkpoint, so it can
+//! only move to a call on the same node.
 
 use strowger_model::call::join::{Moves, OtherLeg};
 use strowger_model::call::stage::Stage;
@@ -25,13 +24,12 @@ use crate::Engine;
 use crate::call::legs::{host_part, is_conference_invite, make_fork_room};
 use crate::pbx::transfer::TransferMode;
 
-/// These two parties cannot be connected.
+/// The two parties cannot be connected.
 const DECLINED: Cause = Cause { status: 603, q850: 21 };
 
 impl Engine {
-    /// True when two legs of two calls lead to the same party: to one extension, or to two lines of
-    /// one phone. A phone can write any host into its Contact, so the two lines must also have
-    /// registered from one host.
+    /// Whether two legs belong to the same party: one extension, or two lines of one phone. A phone can put any host in
+    /// its Contact, so the two lines must also have registered from the same host.
     pub(crate) fn is_same_party(&self, (call, leg): (&CallRow, &LegRow), (other, own): (&CallRow, &LegRow)) -> bool {
         let one = self.party_at(call, leg).extension;
         let two = self.party_at(other, own).extension;
@@ -44,7 +42,7 @@ impl Engine {
         one == two || is_one_host && self.is_registered_from_same_host(&one, &two)
     }
 
-    /// The number of the party that is asked in another call, or was dialled there.
+    /// The number of the party consulted or dialled in another call.
     pub(crate) fn consulted_number(&self, other: OtherLeg) -> String {
         let Some(call) = self.state.calls.get(&other.call) else {
             return String::new();
@@ -74,9 +72,8 @@ impl Engine {
         passed_on.unwrap_or_else(|| call.to.clone())
     }
 
-    /// The far end of `leg`, which has just asked for this transfer, connects the party it talks with
-    /// and the one in its other call. If nobody has answered there yet, the party is passed on to
-    /// the number dialled there.
+    /// Completes an attended transfer requested by `leg`: connects its peer with the peer in its other call. If that
+    /// call is still unanswered, the peer is blind-transferred to the number dialled there.
     pub(crate) fn join_calls(&mut self, id: CallId, leg: LegId, other: OtherLeg) -> Result<(), Cause> {
         let call = self.state.calls.get(&id).ok_or(Cause::NO_DIALOG)?;
         let consult = self.state.calls.get(&other.call);
@@ -127,8 +124,8 @@ impl Engine {
         Ok(())
     }
 
-    /// As `State::join_calls`, where the other call is the one that goes on. The phone that asked is
-    /// told here, and is then let go.
+    /// The variant of `join_calls` in which the consultation call survives. The transferor is notified on this call,
+    /// and then released.
     fn connect_there(&mut self, (id, leg): (CallId, LegId), other: OtherLeg, (one, two): (LegId, LegId)) {
         let now = self.state.meta.now;
         let to = self.consulted_number(OtherLeg { call: id, leg });
@@ -139,14 +136,15 @@ impl Engine {
                 .push(Transfer { consult: Some(id), ..Transfer::new(other.leg, by.unwrap_or_default(), to, now) });
         }
         self.bring_together((other.call, two), (id, one));
+        // Ending this call marked the transferor's leg for release. Keep it up for the grace period, so that the phone
+        // is notified and can hang up first.
         if let Some(leg) = self.state.calls.leg_mut(id, leg) {
             leg.want = DesiredLegState::Answer;
         }
         self.state.set_deadline(now.plus(limits::TRANSFER_LEFT_MS), Deadline::Call(id));
     }
 
-    /// The party of a call that talks on there, and one of another call, talk with each other. The
-    /// other call ends.
+    /// Moves a leg from call `from` into call `id` and bridges it with the remaining leg. Call `from` ends.
     fn bring_together(&mut self, (id, stays): (CallId, LegId), (from, comes): (CallId, LegId)) {
         let now = self.state.meta.now;
         let Some(source) = self.state.calls.get(&from) else {
@@ -175,22 +173,22 @@ impl Engine {
             && call.caller().is_some_and(is_agent)
             && call.leg(comes).is_some_and(|leg| !is_agent(leg))
         {
-            // An agent serves the other party, which goes back to the queue if the agent's phone dies.
+            // Make the other party the caller, so that it returns to the queue if the agent's phone fails.
             call.move_leg_first(comes);
             call.stage = Stage::bridged(stays);
         }
-        // The party that comes is no agent, so an agent of the call that ends has passed it on.
+        // The moving party is not an agent, so any agent of the ending call has transferred it.
         self.count_transfer(from, &tenant, &talk);
         self.event("call.joined", id, [("with", Value::from(from.to_string()))]);
         self.leave_for(from, id, (Disposition::Answered, Cause::NORMAL));
     }
 
-    /// Nobody has answered yet in the other call: its caller passes the party of this one on to the
-    /// number dialled there, and leaves it. Phones that ring there ring on if they can join this call.
+    /// Semi-attended transfer: the consultation call is unanswered, so this call's peer is transferred to the number
+    /// dialled there. Phones ringing there keep ringing if their legs can move to this call.
     fn pass_on_to_dialled(&mut self, id: CallId, leg: LegId, other: CallId) -> Result<(), Cause> {
         let call = self.state.calls.get(&id).ok_or(Cause::NO_DIALOG)?;
         let by = self.party_at(call, call.leg(leg).ok_or(Cause::NO_DIALOG)?);
-        // It counts no more from now on, or the number dialled there would be found busy.
+        // Mark the consultation call as joined first, or its target would appear busy.
         self.record_join(other, Some(id));
         let rung = self.legs_that_ring_on(id, other);
         if !rung.is_empty() {
@@ -207,7 +205,7 @@ impl Engine {
         Ok(())
     }
 
-    /// The legs that ring in the call `other`, if all of them can ring on in the call `id`; else none.
+    /// The ringing legs of call `other` if all of them can move to call `id`; otherwise empty.
     fn legs_that_ring_on(&self, id: CallId, other: CallId) -> Vec<LegRow> {
         let (Some(call), Some(consult)) = (self.state.calls.get(&id), self.state.calls.get(&other)) else {
             return Vec::new();
@@ -223,14 +221,14 @@ impl Engine {
             let mut talking = call.connected_legs();
             let is_loop = talking.any(|one| self.party_at(call, one).number == number);
             let is_party = matches!(leg.role, LegRole::Extension(_) | LegRole::Trunk(..));
-            // After a second move the row would not say under which epoch the INVITE was sent.
+            // After a second move, the row could no longer identify the epoch in which the INVITE was sent.
             is_party && !is_loop && leg.seen == ObservedLegState::Fresh && leg.epochs == 0
         };
         let has_room = call.legs.len() + rung.len() <= limits::LEGS_PER_CALL;
         if has_room && rung.iter().all(can_move) { rung } else { Vec::new() }
     }
 
-    /// Legs that ring in the call `other` ring on in the call `id`, as if its transfer had led to them.
+    /// Moves ringing legs from call `other` to call `id`, as if its transfer had dialled them.
     fn take_ringing(&mut self, id: CallId, other: CallId, rung: &[LegRow]) {
         let now = self.state.meta.now;
         let Some(consult) = self.state.calls.get(&other).cloned() else {
@@ -239,7 +237,7 @@ impl Engine {
         if let Some(call) = self.state.calls.get_mut(&id) {
             call.forward.clone_from(&consult.forward);
             if let Some(until) = consult.group_rings_until() {
-                // The next members of the group ring when they would have.
+                // Keep the ring group's schedule for its remaining members.
                 call.stage = consult.stage.clone();
                 self.state.set_deadline(until, Deadline::Call(id));
             }
@@ -247,7 +245,7 @@ impl Engine {
         let dialled = consult.outside.as_ref().unwrap_or(&consult.to);
         for old in rung {
             self.move_leg((other, old.id), id, old.role.clone());
-            // If a trunk refuses, the next attempt dials the number that this names.
+            // If a trunk rejects the call, the next attempt dials the number recorded here.
             let payer = State::payer(&consult, old);
             let paid = payer.map(|(_, by)| ForwardInfo::new(&by, dialled, ForwardReason::Transfer, None));
             if let Some(leg) = self.state.calls.leg_mut(id, old.id) {
@@ -261,15 +259,15 @@ impl Engine {
         }
     }
 
-    /// Ends a call whose party, or whose caller's wish, goes on in another one.
+    /// Ends a call whose party or destination has moved to call `other`.
     fn leave_for(&mut self, id: CallId, other: CallId, ending: (Disposition, Cause)) {
         self.record_join(id, Some(other));
         self.move_monitors(id, other);
         self.clear_call(id, ending);
     }
 
-    /// Runs a REFER on a room leg as a transfer of the other call into the room, and returns its outcome. `None` if
-    /// the other dialog does not exist.
+    /// Handles a REFER on a conference leg as a transfer of the other call into the conference, and returns its
+    /// outcome. `None` if the other dialog does not exist.
     fn refer_from_room(&mut self, seat: OtherLeg, other: OtherLeg) -> Option<Cause> {
         let room = self.state.calls.get(&seat.call)?;
         let call = self.state.calls.get(&other.call).filter(|call| call.tenant == room.tenant && !call.is_over())?;
@@ -287,15 +285,16 @@ impl Engine {
         }
     }
 
-    /// The far end of a leg passes on the party it talks with: to a number, or to the party that it
-    /// has asked in another call. A request that cannot be carried out is kept as well, so that its
-    /// sender is told.
+    /// Handles a transfer request from a leg: to a number, or to the party consulted in another call. A rejected
+    /// request is recorded too, so that its sender is notified.
     pub(crate) fn handle_refer(&mut self, id: CallId, (leg, request): (LegId, u32), to: String, asks: TransferMode) {
         let now = self.state.meta.now;
         let call = self.state.calls.get(&id);
         let Some((call, row)) = call.and_then(|call| Some((call, call.leg(leg)?))) else {
             return;
         };
+        // A request that is already recorded must not run twice. 0 marks a transfer without a request of its own, such
+        // as one by command.
         let is_same = |one: &Transfer| request != 0 && (one.leg, one.request) == (leg, request);
         if !row.is_live() || call.transfers.iter().any(is_same) {
             return;
@@ -322,6 +321,8 @@ impl Engine {
             TransferMode::There(other) => self.consulted_number(other),
             TransferMode::Nobody | TransferMode::Here => to,
         };
+        // The entry starts as refused, and routing overwrites that. If it is still `Finished` after a failure, there is
+        // nothing to recall.
         let transfer = Transfer {
             request,
             progress: TransferProgress::Over(Cause::FORBIDDEN),
@@ -335,13 +336,13 @@ impl Engine {
             return;
         };
         if !may {
-            // Both parties asked at once: the last entry stays that of the first.
+            // Both parties requested a transfer concurrently: the first one's entry must stay last.
             if (1..=limits::TRANSFERS_PER_CALL).contains(&call.transfers.len()) {
                 call.transfers.insert(0, transfer);
             }
             return;
         }
-        // The last place is for one that succeeds: failed ones make room, the oldest first.
+        // Reserve the last slot for a successful transfer by evicting the oldest failed one.
         if call.transfers.len() + 1 >= limits::TRANSFERS_PER_CALL
             && let Some(failed) = call.transfers.iter().position(Transfer::had_no_effect)
         {

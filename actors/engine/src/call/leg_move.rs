@@ -1,5 +1,5 @@
-//! A leg that is up goes on in another call. The owner of that call takes the leg as it is, or from its checkpoint
-//! if another node had it. Within one node a leg that still rings can move too (`join`).
+//! Moves an established leg to another call. That call's owner adopts the leg directly, or from its checkpoint if it
+//! was on another node. Within one node, a ringing leg can move too (`join`).
 
 use strowger_model::call::{Cause, DesiredLegState, ForwardInfo, ForwardReason, LegRole, LegRow, ObservedLegState};
 use strowger_model::ids::{CallId, LegId};
@@ -8,19 +8,21 @@ use strowger_state::State;
 use crate::Engine;
 
 impl Engine {
-    /// Lets a leg that is up go on in the call `to`, as this party. A copy stays behind for the
-    /// record. Returns the leg as it is now.
+    /// Moves a leg to call `to` with the given role, and returns it. An ended copy remains in the source call for its
+    /// CDR.
     pub(crate) fn move_leg(&mut self, (from, leg): (CallId, LegId), to: CallId, role: LegRole) -> Option<LegRow> {
         let now = self.state.meta.now;
         let source = self.state.calls.get(&from)?;
         let old = source.leg(leg)?.clone();
         let payer = State::payer(source, &old).map(|(_, extension)| extension);
+        // Our CSeq range derives from the call's epoch, which may be lower in the target call. The offset keeps the
+        // dialog's CSeq rising.
         let epochs = old.epochs.saturating_add(source.epoch);
         let hidden = self.party_at(source, &old).hidden;
         let was_served = source.is_queue_caller(&old);
         let (owner, at) = (source.owner, old.address.unwrap_or(source.address));
         let forwarded = match (payer, &role) {
-            // The extension that has dialled outside still pays for that.
+            // The extension that placed the external call is still billed for it.
             (Some(by), LegRole::Trunk(_, number)) => {
                 let via = old.forwarded.as_ref();
                 Some(ForwardInfo::new(&by, number, ForwardReason::Transfer, via))
@@ -28,7 +30,7 @@ impl Engine {
             _ => None,
         };
         let target = self.state.calls.get(&to)?;
-        // Its audio stays where it is, unless another node takes the leg.
+        // The media address is kept unless the leg moves to another node.
         let address = Some(at).filter(|at| target.owner == owner && target.address != *at);
         let copy = self.state.calls.leg_mut(from, leg)?;
         (copy.seen, copy.want) = (ObservedLegState::Ended, DesiredLegState::End(Cause::NORMAL));
@@ -49,6 +51,7 @@ impl Engine {
         let call = self.state.calls.get_mut(&to)?;
         let station = State::station_of(call, &moved.role);
         call.legs.push(moved.clone());
+        // The source call's owner may still report observations for this leg; they are redirected through this index.
         self.state.joined.insert(leg, to);
         if let Some(station) = station {
             self.occupy_station(&station, to);

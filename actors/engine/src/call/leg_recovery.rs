@@ -1,6 +1,6 @@
-//! Leg recovery: a phone's dialog did not survive a re-INVITE failover, and the owner redials the phone.
+//! Leg recovery: the owner redials a phone whose dialog did not survive a re-INVITE failover.
 //!
-//! The leg keeps its id and counts as holding meanwhile, so stages, agents, recordings and statistics see only a hold.
+//! Meanwhile the leg keeps its id and counts as holding, so stages, agents, recordings and statistics see only a hold.
 //! After the grace period it ends like the leg of a dead phone (see `stages::party_loss`).
 
 use strowger_model::call::{Cause, DesiredLegState, LegRow};
@@ -24,7 +24,8 @@ impl Engine {
         Some(())
     }
 
-    /// The phone has answered the new dialog. A hold by command continues; the phone's own ended with its old dialog.
+    /// Completes recovery once the phone answers the new dialog. A commanded hold persists; the phone's own hold ended
+    /// with its old dialog.
     pub(super) fn finish_leg_recovery(
         &mut self,
         id: CallId,
@@ -50,13 +51,14 @@ impl Engine {
         }
     }
 
-    /// Turns the end of an expired or unresumable recovery into that of a dead phone, and returns the cause for it.
+    /// Treats an expired or failed recovery as a dead phone, and returns the cause to use.
     pub(super) fn fail_leg_recovery(&mut self, id: CallId, leg: LegId, cause: Cause) -> Option<Cause> {
         let row = self.state.calls.leg(id, leg)?;
         let has_expired = row.recovery_until.is_some() && row.want == DesiredLegState::End(Cause::SILENCE);
         if !(has_expired || row.is_recovering() && cause.status != Cause::NORMAL.status) {
             return None;
         }
+        // Undo any release, so that the stage sees a lost phone, not a leg that we hung up (see `rescue_peer`).
         self.state.calls.leg_mut(id, leg)?.want = DesiredLegState::Answer;
         Some(Cause::SILENCE)
     }

@@ -1,4 +1,4 @@
-//! The rows of new calls, and the legs of calls: new ones are added, others are to end, and a hold is noted.
+//! Creates call rows, and adds, ends and holds legs.
 
 use strowger_model::call::stage::Stage;
 use strowger_model::call::{CallRow, Cause, DesiredLegState, LegRole, LegRow, LegTarget, ObservedLegState};
@@ -74,7 +74,7 @@ impl Engine {
         leg_id
     }
 
-    /// The row says whether the far end of this leg holds the others; `changed` if it did not say so before.
+    /// Applies the side effects of a leg's hold flag, which is already stored. `changed` is set if the flag flipped.
     pub(crate) fn hold_updated(&mut self, id: CallId, leg_id: LegId, at: TimeMs, changed: bool) {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
@@ -118,19 +118,19 @@ impl Engine {
         row.legs.iter().any(|leg| leg.role == role && leg.seen != ObservedLegState::Ended)
     }
 
-    /// An agent who has put the others on hold by command asks somebody, or passes them on: the phone would
-    /// hear nothing otherwise.
+    /// Releases a commanded hold before a consultation or transfer; otherwise the phone would get no audio.
     pub(crate) fn release_command_hold(&mut self, id: CallId, leg: LegId) {
         let row = self.state.calls.leg_mut(id, leg);
         let Some(row) = row.filter(|row| row.held_here) else {
             return;
         };
+        // A recovering leg has no dialog, so it stays on hold until the phone answers again.
         let is_recovering = row.is_recovering();
         (row.held, row.held_here) = (is_recovering, false);
         self.hold_updated(id, leg, self.state.meta.now, !is_recovering);
     }
 
-    /// Phones stop ringing for anybody who was to be added: the talk is over, or takes another way.
+    /// Cancels the ringing legs of parties being added, because the call has ended or changed stage.
     pub(crate) fn cancel_conference_invites(&mut self, id: CallId) {
         self.end_legs(id, Cause::CANCELLED, is_conference_invite);
     }
@@ -153,7 +153,7 @@ pub(crate) fn is_conference_invite(leg: &LegRow) -> bool {
     is_ringing_leg(leg) && !leg.is_monitor()
 }
 
-/// Prunes the unanswered legs if the row has no room to fork the call to every phone of one more party.
+/// Prunes unanswered legs if the leg limit would not allow forking to every phone of one more party.
 pub(crate) fn make_fork_room(call: &mut CallRow) {
     if call.legs.len() + limits::FORKS_PER_CALL > limits::LEGS_PER_CALL {
         call.prune_unanswered_legs();

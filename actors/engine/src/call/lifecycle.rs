@@ -1,4 +1,4 @@
-//! Calls: arrival, what was seen of their legs, and their end.
+//! Call lifecycle: admission, leg observations and deadlines.
 
 use strowger_model::call::hangup_prompt::HangupPrompt;
 use strowger_model::call::quality::LegQuality;
@@ -39,6 +39,8 @@ impl Answered {
 
 impl Engine {
     pub(crate) fn call_arrived(&mut self, rows: &dyn Rows, arrived: CallArrived) -> Reply {
+        // Fencing: the address may have moved between the INVITE and this commit. The epoch also catches a move away
+        // and back.
         let current = self.state.addresses.get(&arrived.address);
         let entitled = current.is_some_and(|row| row.holder == Some(arrived.node) && row.epoch == arrived.epoch);
         if !entitled {
@@ -78,7 +80,7 @@ impl Engine {
         self.admit_call(rows, &site, arrived, destination)
     }
 
-    /// Only a trunk call leaves a CDR: guests could fill the disk with them.
+    /// Only an authenticated call leaves a CDR: guests could fill the disk with them.
     fn reject_over_quota(&mut self, arrived: CallArrived) -> Reply {
         if arrived.from.is_authenticated() {
             let call = self.new_call(arrived);
@@ -163,24 +165,27 @@ impl Engine {
         }
     }
 
-    /// Merges observations of the owner; of those of a former owner, only the ones that still hold.
-    /// Those of a leg that has joined another call are merged there.
+    /// Merges the owner's observations; from a former owner, only those that outlive it. Observations for a leg that
+    /// has joined another call are merged into that call.
     pub(crate) fn call_observed(&mut self, id: CallId, epoch: u32, observations: Vec<DelayedObservation>) -> Reply {
         let current = self.state.calls.get(&id).map(|call| call.epoch);
         let is_stale = current.is_some_and(|current| current != epoch);
         let mut is_out_of_date = is_stale;
         for one in observations {
-            // An observation before this one may have let the leg join another call.
+            // An earlier observation may have moved the leg to another call.
             let joined = self.joined_call(one.observation.leg());
             if let Some(other) = joined.filter(|other| *other != id) {
                 is_out_of_date |= !one.observation.outlives_owner();
-                // No call has this epoch: for the other call it comes from a former owner.
+                // No call has this epoch, so the other call treats the observation as a former owner's.
                 self.call_observed(other, u32::MAX, vec![one]);
                 continue;
             }
+            // A hangup or DTMF digit is a fact about the far end, whoever saw it. A former owner's answers, holds and
+            // timeouts say nothing about legs that another node has resumed.
             if current.is_none() || is_stale && !one.observation.outlives_owner() {
                 continue;
             }
+            // Backdated, so that commit latency does not count as talk or hold time.
             let seen_at = self.state.meta.now.before(one.age_ms);
             match one.observation {
                 Observation::LegAnswered { leg, sip_call_id, remote, codec, checkpoint, is_secure } => {
@@ -300,7 +305,7 @@ impl Engine {
             self.finish_leg_recovery(id, leg_id, |leg| answered.store_in(leg));
             return;
         }
-        // The caller's leg may have been made ready for an answer that came too late.
+        // The caller's leg may have been prepared for an answer that came too late.
         let is_late = leg.role == LegRole::Caller && leg.want != DesiredLegState::Answer;
         if leg.seen != ObservedLegState::Fresh || is_late {
             return;
@@ -311,6 +316,7 @@ impl Engine {
         leg.seen = ObservedLegState::Answered;
         leg.answered_at = Some(now);
         answered.store_in(leg);
+        // An answer that crossed our release is still stored and billed, but the stage never sees it.
         leg.late = matches!(leg.want, DesiredLegState::End(_));
         let leg = leg.clone();
         self.note_admitted(id);
@@ -333,10 +339,12 @@ impl Engine {
     }
 
     fn leg_ended(&mut self, id: CallId, leg_id: LegId, (seen_at, sip_call_id): (TimeMs, String), cause: Cause) {
+        // After a failover, both the former and the current owner may report the same end.
         if !self.is_leg_live(id, leg_id) {
             return;
         }
         let cause = self.fail_leg_recovery(id, leg_id, cause).unwrap_or(cause);
+        // This reads the leg's hold state, which is cleared below.
         self.extend_recall_window(id, leg_id, cause);
         let is_campaign = self.has_level(3) && self.state.calls.get(&id).is_some_and(|call| call.task.is_some());
         let Some(call) = self.state.calls.get_mut(&id) else {
@@ -378,13 +386,13 @@ impl Engine {
             self.release_leg_channel(&trunk, (id, leg_id), cause);
         }
         if leg.connected_at().is_some() || !Self::is_failover_cause(cause) {
-            // Before the call goes on elsewhere, so that it does not count twice.
+            // Close the bill before the call is rerouted, so that it is not counted twice.
             self.close_bill(leg_id, ended_at);
         }
         self.fail_over_external(id, &leg);
         match handler(&stage).caller_hangup_ending(cause).filter(|_| is_served) {
             Some(ending) => self.clear_call(id, ending),
-            // The talk goes on as if nobody had listened.
+            // A monitor leaving does not affect the call.
             None if leg.is_monitor() => {}
             None => handler(&stage).on_leg_ended(self, id, &leg),
         }
@@ -392,7 +400,7 @@ impl Engine {
         if let LegRole::Agent(agent) = &leg.role {
             self.agent_leg_ended(id, agent);
         }
-        // Unless another attempt has taken its place, and its bill.
+        // No-op if a retry has taken over this leg's bill.
         self.close_bill(leg_id, ended_at);
     }
 
@@ -409,7 +417,7 @@ impl Engine {
         let Some(leg) = self.state.calls.leg_mut(id, leg_id) else {
             return;
         };
-        // A session that is only refreshed does not end a hold by command.
+        // A session refresh does not end a commanded hold.
         leg.held_here &= !held;
         let held = held || leg.held_here || leg.is_recovering();
         let changed = leg.held != held;
@@ -429,6 +437,7 @@ impl Engine {
     }
 
     pub(crate) fn call_due(&mut self, id: CallId) {
+        // These timers share one kind of deadline, so each handler checks whether its own is due.
         self.screen_pop_due(id);
         self.transferors_due(id);
         self.monitors_due(id);

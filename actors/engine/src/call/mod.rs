@@ -1,4 +1,4 @@
-//! Call control: the rules that `apply` runs.
+//! Call control state transitions.
 
 mod actions;
 mod answer_confirmation;

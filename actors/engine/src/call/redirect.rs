@@ -1,4 +1,4 @@
-//! Redirects a queued, ringing or IVR caller by command. A destination that is known to fail leaves the call as it was.
+//! Redirects a queued, ringing or IVR caller by command. A destination known to fail leaves the call unchanged.
 
 use strowger_model::call::control::ControlError;
 use strowger_model::call::{CallRow, Caller, Cause, ExitCause, ForwardInfo, ForwardReason, LegRole};
@@ -45,7 +45,7 @@ impl Engine {
         Ok(())
     }
 
-    /// An extension, queue, number of the site or voicemail box.
+    /// Resolves `to` to an extension, queue, site number or voicemail box.
     fn redirect_target(&self, call: &CallRow, to: &str) -> Option<Target> {
         internal_target(self.site(&call.tenant)?, to).or_else(|| {
             // Any extension may dial a voicemail box.

@@ -1,4 +1,4 @@
-//! After each command, the calls that it changed note what goes on in them now.
+//! Updates the timeline segments of the calls that a command changed.
 
 use strowger_model::call::CallRow;
 use strowger_model::call::segment::{Segment, SegmentKind};
@@ -7,7 +7,7 @@ use strowger_model::ids::{CallId, LegId};
 use crate::Engine;
 
 impl Engine {
-    /// Notes in a call that has changed which of its parts are over, and which have begun.
+    /// Closes a changed call's finished segments and opens its new ones.
     pub(crate) fn update_segments(&mut self, id: CallId) {
         let now = self.state.meta.now;
         let call = self.state.calls.get(&id);
@@ -23,7 +23,7 @@ impl Engine {
     }
 }
 
-/// One leg of each party that rings in `updated`, and did not before.
+/// One leg for each party that has started ringing in `updated`.
 fn newly_ringing(call: &CallRow, updated: &[Segment]) -> Vec<LegId> {
     let is_ringing = |one: &Segment| one.kind == SegmentKind::Ring && one.to.is_none();
     updated

@@ -1,4 +1,4 @@
-//! DTMF that a command sends. The row queues it, and the call's owner plays it.
+//! Sending DTMF by command. The digits are queued in the call row, and the call's owner plays them.
 
 use strowger_model::call::control::{ControlError, DtmfSequence, QueuedDtmf};
 use strowger_model::call::{CallRow, DesiredLegState, LegRow, ObservedLegState};
@@ -25,13 +25,14 @@ impl Engine {
                 && leg.is_none_or(|leg| leg == row.id)
                 && own.is_none_or(|own| own.is_some_and(|own| is_peer(call, own.id, row.id)))
         });
-        // The consulted party, else an external one, else the one that was called last.
+        // Prefer the consulted party, then an external one, then the one called last.
         let consulted = call.consulting_leg().and_then(|leg| call.consult_peer(leg));
         let remote = candidates.max_by_key(|row| {
             (consulted.is_some_and(|one| one.id == row.id), self.party_at(call, row).extension.is_none())
         });
         let leg = remote.ok_or(Rejection::CallControl(ControlError::NoDtmfLeg))?.id;
         let epoch = call.epoch;
+        // A new owner skips the sequences of earlier epochs, so they are no backlog.
         let last = call.dtmf.last().filter(|last| last.epoch == epoch);
         let start = last.map_or(now, |last| last.until.max(now));
         let until = start.plus(sequence.steps().map(|(_, ms)| ms).sum());

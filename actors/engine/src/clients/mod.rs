@@ -1,3 +1,3 @@
-//! The rules of clients.
+//! State transitions for outsourcing clients.
 
 mod retention;

@@ -10,13 +10,14 @@ use strowger_state::Wake;
 use crate::Engine;
 
 impl Engine {
-    /// The node that should hold an address next; `None` when no node is up that may hold it.
+    /// The node that should hold an address next; `None` if no eligible node is up.
     pub(crate) fn next_holder(&self, address: IpAddr) -> Option<NodeId> {
         let row = self.state.addresses.get(&address)?;
         self.placement().next_holder(row)
     }
 
-    /// The next holder, or else a node that has an outage there, so that the calls recover with its link or session.
+    /// The next holder, or else a node with an outage on this address, so that calls recover when its link or BGP
+    /// session does.
     pub(crate) fn holder_or_last_resort(&self, address: IpAddr) -> Option<NodeId> {
         self.next_holder(address).or_else(|| {
             let row = self.state.addresses.get(&address)?;
@@ -47,7 +48,7 @@ impl Engine {
         members.all(|row| !row.barred.contains_key(&node))
     }
 
-    /// True if the holder of an address carries an emergency call there that no other node knows of.
+    /// Whether the address's holder is carrying an emergency call on it that no other node knows about.
     pub(crate) fn is_pinned(&self, address: IpAddr) -> bool {
         let holder = self.holder(address).and_then(|holder| self.state.nodes.get(&holder));
         let mut pinned = holder.into_iter().flat_map(|node| &node.host.pinned);
@@ -60,11 +61,14 @@ impl Engine {
             return;
         };
         row.holder = Some(holder);
-        // Only a last resort is barred from the address that it gets.
+        // Only a last-resort holder can be barred from the address that it is assigned.
         row.trouble = row.barred.remove(&holder);
+        // Fences the previous holder: calls that it admitted under the old epoch are refused.
         row.epoch += 1;
+        // Routers order the holders by serial. It follows the clock, because the epoch falls after a restore or when an
+        // address is added again.
         if let Some(now_s) = now_s {
-            // A date beyond 2106 is a clock fault, and must not exhaust the range.
+            // A date beyond 2106 is a clock error, and must not exhaust the range.
             row.serial = row.serial.saturating_add(1).max(u32::try_from(now_s).unwrap_or(0));
         }
         let epoch = u64::from(row.epoch);

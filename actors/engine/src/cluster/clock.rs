@@ -1,5 +1,5 @@
-//! Steps of the date. Timers and durations move with a step, so that they keep measuring elapsed time. Appointments,
-//! business hours and history keep their dates.
+//! Wall-clock steps. Timers and durations are shifted by a step, so that they keep measuring elapsed time.
+//! Appointments, business hours and history keep their dates.
 
 use strowger_model::acd::agent::AgentActivity;
 use strowger_model::cluster::clock::{JUMP_MS_MAX, RedateSweep};
@@ -19,24 +19,26 @@ use strowger_state::operations::PruneCursors;
 
 use crate::Engine;
 
-/// Downtime up to this long counts towards timers and call durations. A call that outlasts more has met a wrong clock.
+/// Downtime up to this long counts towards timers and call durations. A call that appears to have survived a longer one
+/// implies a wrong clock.
 const CALL_OUTAGE_MS_MAX: u64 = 15 * MINUTE_MS;
 
-/// What a deadline's time means.
+/// How a deadline responds to a clock step.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Timescale {
     /// A timer of calls, agents or phones.
     Live,
-    /// A timer of a row that outlasts an outage, and keeps its dates through it.
+    /// A timer of a row that survives an outage; it is not shifted by downtime.
     Lasting,
-    /// A date.
+    /// An absolute date; never shifted.
     Calendar,
 }
 
 impl Engine {
-    /// Advances the date to an entry's stamp. Retention makes up for downtime at the rate of running time.
+    /// Advances the clock to a log entry's timestamp. Retention catches up on downtime at the rate of elapsed uptime.
     pub(crate) fn advance_clock(&mut self, stamp_ms: u64) {
         let before = self.state.meta.now;
+        // Only a committed `ClockStep` may move the date back.
         self.state.meta.now = before.max(self.state.meta.clock.date_of(stamp_ms));
         let lag_ms = &mut self.state.meta.clock.lag_ms;
         *lag_ms = lag_ms.saturating_sub(self.state.meta.now.since(before));
@@ -47,6 +49,7 @@ impl Engine {
         let by_ms = to.0.cast_signed().saturating_sub(from.0.cast_signed());
         let (size, is_first) = (from.distance(to), self.state.meta.clock.offset_ms == 0);
         let is_long = size > OUTAGE_MS_MAX;
+        // A step changes the offset, not the stamps, so entries in flight stay valid.
         self.state.meta.clock.offset_ms = self.state.meta.clock.offset_ms.saturating_add(by_ms);
         self.state.meta.now = to;
         self.state.batch.wakes.push(Wake::Deadline);
@@ -58,9 +61,10 @@ impl Engine {
                 StepCause::Jump => false,
             };
         if to < from {
+            // CDR searches bisect by date, so they need the id at which the date went back.
             let first_id = self.mint_id();
             let undone = self.state.meta.clock.step_back(to, size, first_id);
-            // Instants from before a far too late date were right.
+            // Timestamps that predate a large erroneous forward jump were correct.
             shift.after = if is_long { to } else { TimeMs(0) };
             self.shift_lasting(rows, shift);
             self.rewind_cursors();
@@ -74,12 +78,15 @@ impl Engine {
                 self.exclude_downtime(from);
                 return Reply::Done;
             }
+            // Durable timers run through real downtime. A step that reverses a large backward step must reverse its
+            // shift too.
             if !is_downtime || regained > OUTAGE_MS_MAX {
                 self.shift_lasting(rows, shift);
             }
         }
         self.shift_agents(shift, is_downtime);
         self.shift_live(shift);
+        // The derived indexes are ordered by the timestamps that were just shifted.
         self.reindex_times();
         self.recheck_all_hours();
         self.state.batch.wakes.push(Wake::All);
@@ -88,8 +95,9 @@ impl Engine {
         Reply::Done
     }
 
-    /// An operator vouches for the date, which was `seen` when the request was checked.
+    /// Records an operator's confirmation of the date, which was `seen` when the request was validated.
     pub(crate) fn confirm_date(&mut self, seen: TimeMs) -> Reply {
+        // The clock may have stepped since, and the operator has not confirmed that date.
         if self.state.meta.now.distance(seen) > MINUTE_MS {
             return Reply::Refused(Rejection::Stale);
         }
@@ -100,13 +108,13 @@ impl Engine {
             self.cancel_deadline(due, Deadline::Events);
             self.state.set_deadline(self.state.meta.now, Deadline::Events);
         }
-        // Campaigns have been waiting.
+        // Campaigns wait for the confirmation.
         self.state.batch.wakes.push(Wake::All);
         self.event("cluster.date_confirmed", "", []);
         Reply::Done
     }
 
-    /// Moves back a page of the campaign tasks or cases that were scheduled under a date in the future.
+    /// Shifts back one page of the campaign tasks or cases that were scheduled while the clock was ahead.
     pub(crate) fn redate_rows(&mut self, rows: &mut dyn Rows) {
         let now = self.state.meta.now;
         let Some(mut sweep) = self.state.meta.clock.sweep.take_if(|sweep| sweep.next_at <= now) else {
@@ -143,7 +151,7 @@ impl Engine {
         }
     }
 
-    /// A case that was opened under the wrong date moves as a whole. An older one only stops being overdue.
+    /// A case opened under the wrong date is shifted entirely. An older one only stops being overdue.
     fn redate_case(&mut self, rows: &mut dyn Rows, row: &[u8], shift: TimeShift) {
         let now = self.state.meta.now;
         if let Some(case) = decode_row::<Case>(row).filter(|case| case.told_to > now) {
@@ -157,7 +165,7 @@ impl Engine {
         }
     }
 
-    /// An idle agent's state keeps its date through downtime, which the statistics leave out all the same.
+    /// Shifts agent timestamps. An idle agent's are kept across downtime, which the statistics still exclude.
     fn shift_agents(&mut self, shift: TimeShift, is_downtime: bool) {
         let now = self.state.meta.now;
         for agent in self.state.agents.iter_mut_if(|_| true) {
@@ -166,7 +174,7 @@ impl Engine {
             if is_downtime && agent.activity == AgentActivity::Idle {
                 (agent.since, agent.idle_since, agent.at_work_since) = dates;
             }
-            // A sign-in from before a wrong date has not moved, but the states since have counted the jump.
+            // A sign-in that predates a wrong date was not shifted, but later state durations include the jump.
             let current = agent.at_work_since.map_or(0, |since| now.since(since));
             agent.at_work_ms = agent.times_at(now).iter().sum::<u64>().saturating_sub(current);
         }
@@ -228,6 +236,8 @@ impl Engine {
     fn shift_deadlines(&mut self, shift: TimeShift, scale: Timescale) {
         let moved = self.state.deadlines.iter().filter(|(_, deadline)| timescale(deadline) == scale);
         let moved: Vec<_> = moved.cloned().collect();
+        // Cancel all first: a shifted deadline may land on an equal one that has yet to move, and would be cancelled
+        // with it.
         for (due, deadline) in &moved {
             self.cancel_deadline(*due, deadline.clone());
         }
@@ -236,7 +246,7 @@ impl Engine {
         }
     }
 
-    /// Resets what assumes that the date only rises.
+    /// Resets the state that assumes a monotonic clock.
     fn rewind_cursors(&mut self) {
         self.state.pruned = PruneCursors::default();
         self.state.meta.clock.has_stale_hours = !self.state.hours.is_empty();
@@ -251,7 +261,7 @@ impl Engine {
         }
     }
 
-    /// Takes back what was scheduled under a date that was `by_ms` ahead.
+    /// Rewinds the schedules that were set while the clock was `by_ms` ahead.
     fn rewind_schedules(&mut self, by_ms: u64) {
         let now = self.state.meta.now;
         for row in self.state.progress.iter_mut_if(|row| matches!(row.duty, ClusterJob::Report(_)) && row.done > now.0)

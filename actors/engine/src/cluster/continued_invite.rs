@@ -1,7 +1,7 @@
-//! Which unanswered INVITE the next owner of a call retransmits, so that the customer rings only once.
+//! Selects the unanswered INVITE that a call's next owner retransmits, so that the customer's phone rings only once.
 //!
-//! Nothing about an INVITE is committed before its answer. It can be continued only if its CSeq and next hop follow from
-//! the rows, and if no connection or SRTP key was lost with the node.
+//! Nothing about an INVITE is committed before its answer. It can be continued only if its CSeq and next hop can be
+//! derived from the rows, and no connection or SRTP key was lost with the node.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -34,6 +34,8 @@ impl Engine {
         };
         let trunk = site.trunks.get(name)?;
         let next_hop = trunk.outbound_proxy.as_ref().unwrap_or(&leg.target.as_ref()?.uri);
+        // Only the old owner knew the CSeq after a digest challenge, the SRTP keys, and its connection or choice among
+        // DNS records.
         let is_repeatable =
             trunk.account.is_none() && trunk.secure == EncryptionPolicy::Off && is_udp_address(next_hop);
         (is_repeatable && leg.is_outside_party() && leg.epochs == 0).then_some(leg.id)

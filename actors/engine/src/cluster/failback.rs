@@ -1,6 +1,6 @@
 //! Failback: after a hold-down, a service address returns to its preferred zone with its calls.
 //!
-//! Invariant: an address stays while it is pinned, or has a call that the move would end.
+//! Invariant: an address does not move while it is pinned, or has a call that the move would drop.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -15,10 +15,10 @@ use strowger_model::ids::NodeId;
 use super::failover::rings;
 use crate::Engine;
 
-/// How often the calls of a due address are examined.
+/// Poll interval for the calls of an address that is due to fail back.
 const CHECK_MS: u64 = 500;
 
-/// A move redials ringing legs, so it waits this long for a moment without any.
+/// A move redials ringing legs, so wait up to this long for there to be none.
 const RINGING_WAIT_MS: u64 = 30_000;
 
 /// The part of each [`OVERDUE_MS`] in which the dialer may be paused: long enough for its attempts to ring out.
@@ -43,13 +43,14 @@ impl Engine {
         self.state.meta.failbacks.pending = pending;
     }
 
-    /// The running timer of an address if it still holds, or else a new one. `None` if the address cannot fail back.
+    /// An address's running timer if still valid, or else a new one. `None` if the address cannot fail back.
     fn failback_timer(&self, row: &AddressRow) -> Option<Failback> {
         let (placement, now) = (self.placement(), self.state.meta.now);
         let targets = placement.failback_targets(row);
         // The longest uptime, so that one node in a crash loop does not hold up its zone.
         let node = targets.iter().min_by_key(|node| node.since)?;
         let hold_down_ms = self.first_site()?.site.failback_ms.unwrap_or(HOLD_DOWN_MS);
+        // The incarnation must match, so that a restart of the target node also restarts the hold-down.
         if let Some(timer) = self.state.meta.failbacks.pending.get(&row.address)
             && timer.hold_down_ms == hold_down_ms
             && targets.iter().any(|one| (one.id, one.incarnation) == (timer.node, timer.incarnation))
@@ -72,6 +73,7 @@ impl Engine {
     /// Moves a due address and returns true, or schedules the next check.
     fn try_failback(&mut self, address: IpAddr, timer: &mut Failback) -> bool {
         let waited_ms = self.state.meta.now.since(timer.due);
+        // A new owner may have to reject a call whose admission is unconfirmed.
         let is_in_setup = |call: &CallRow| rings(call) || call.unconfirmed_since.is_some();
         let is_pinned = self.is_pinned(address);
         let waits = is_pinned
@@ -83,6 +85,7 @@ impl Engine {
             return true;
         }
         let is_alternative = |row: &AddressRow| row.address != address && row.follows.is_none() && row.holder.is_some();
+        // With no other address to dial from, a running campaign's attempts could block the move indefinitely.
         timer.pauses_dialer = !is_pinned
             && DIALER_PAUSE_MS.contains(&(waited_ms % OVERDUE_MS))
             && !self.state.addresses.values().any(is_alternative)
@@ -91,8 +94,8 @@ impl Engine {
         false
     }
 
-    /// The holder, and the least loaded target. A zone's nodes boot at slightly different times, so half the hold-down
-    /// qualifies those that the timer did not watch.
+    /// The current holder and the least loaded target. A zone's nodes boot at slightly different times, so nodes other
+    /// than the timer's qualify after half the hold-down.
     fn failback_move(&self, address: IpAddr, timer: &Failback) -> Option<(NodeId, NodeId)> {
         let (placement, row) = (self.placement(), self.state.addresses.get(&address)?);
         let is_stable = |node: &&NodeRow| {

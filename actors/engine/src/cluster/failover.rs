@@ -1,10 +1,10 @@
-//! Service addresses have new holders, because an incarnation of a node is over or the node is
-//! being drained: their calls go on there. Where nodes cannot have each other's addresses, calls go
-//! on at an address that another node has.
+//! Call failover: when a service address gets a new holder, because a node's incarnation ended or the node is draining,
+//! its calls resume there. Where nodes cannot take over each other's addresses, calls move to an address that another
+//! node holds.
 //!
-//! Invariants: a call that goes on keeps its place, its agent, its times, the caller's leg and the
-//! answered legs; phones that only rang are rung anew, because nobody knows how far they had come
-//! (but see `continued_invite`); a call whose caller nobody could answer ends as `node_lost`.
+//! Invariants: a resumed call keeps its queue position, agent, timestamps, caller leg and answered legs; legs that were
+//! only ringing are redialled, because their progress is unknown (but see `continued_invite`); a call whose caller no
+//! node could answer ends as `node_lost`.
 
 use std::net::IpAddr;
 
@@ -21,13 +21,13 @@ use strowger_state::cluster::failover::unheld;
 use crate::Engine;
 use crate::trunk::channels::DialOutError;
 
-/// True while somebody we called rings.
+/// Whether an outbound leg is ringing or awaiting a redial.
 pub(super) fn rings(call: &CallRow) -> bool {
     let mut ours = call.legs.iter().filter(|leg| leg.target.is_some());
     call.awaits_redial() || ours.any(|leg| leg.is_live() && leg.want != DesiredLegState::Answer)
 }
 
-/// A party that rang, and the extension that forwarded the call there, if one did.
+/// A party that was ringing, with its forwarding chain, if any.
 type Rung = (LegRole, Option<ForwardInfo>);
 
 impl Engine {
@@ -51,8 +51,7 @@ impl Engine {
         }
     }
 
-    /// Moves the calls of a node that leave their addresses, to addresses that others hold:
-    /// those at one address, or all.
+    /// Moves a node's calls that change address on failover to addresses held by other nodes: those at `from`, or all.
     pub(crate) fn evacuate_calls(&mut self, owner: NodeId, from: Option<IpAddr>) {
         let calls = self.calls_of(owner);
         let calls = calls.filter(|call| from.is_none_or(|from| call.address == from));
@@ -65,20 +64,18 @@ impl Engine {
         }
     }
 
-    /// Moves the calls and addresses of nodes that are being drained. An address with a call
-    /// that nobody else could go on with stays until that is over, and one that no other node
-    /// can have stays altogether.
+    /// Moves calls and addresses off draining nodes. An address with a call that cannot be resumed elsewhere stays
+    /// until that call ends; one that no other node can hold does not move.
     pub(crate) fn evacuate_draining_nodes(&mut self) {
         for node in self.state.nodes.keys_if(|_, node| node.up && node.is_leaving()) {
             self.evacuate_calls(node, None);
             let held = self.state.addresses.keys_if(|_, row| row.holder == Some(node) && !self.is_pinned(row.address));
             let mut moved = false;
             for address in held {
-                // A call being cleared has its outcome already, and the next holder of the address
-                // tells its far ends.
+                // A call being cleared already has its outcome, and the address's next holder notifies its far ends.
                 let done = |call: &CallRow| call.is_over() || self.can_go_on(call);
                 let free = |call: &CallRow| !self.moves_call(address, call) || done(call);
-                // Where every node is drained an address would go round for ever.
+                // If every node is draining, the address would otherwise move around forever.
                 let rests = |holder: &NodeId| {
                     let holder = self.state.nodes.get(holder);
                     holder.is_some_and(|holder| !holder.is_leaving())
@@ -97,9 +94,9 @@ impl Engine {
         }
     }
 
-    /// Where a call goes on; `None` when nobody can go on with it.
+    /// The anchor at which a call resumes; `None` if no node can resume it.
     fn successor(&self, id: CallId) -> Option<Anchor> {
-        // A drain waits for a ringing customer-first call, so `can_go_on` excludes it.
+        // A drain waits for a ringing customer-first call, so `can_resume` excludes it.
         let survives = |call: &&CallRow| self.can_go_on(call) || self.continuable_leg(call).is_some();
         let call = self.state.calls.get(&id).filter(survives)?;
         let row = self.state.addresses.get(&call.address);
@@ -111,6 +108,7 @@ impl Engine {
     }
 
     fn move_call(&mut self, id: CallId, anchor: Anchor) {
+        // The carrier recognises a retransmitted INVITE only if it is sent from the original address.
         let continued = self
             .state
             .calls
@@ -123,6 +121,7 @@ impl Engine {
         };
         let epoch = call.epoch;
         if let Some(leg) = continued.and_then(|leg| call.leg_mut(leg)) {
+            // Only the first failover sets this, because every later owner must rebuild the same original INVITE.
             leg.invite_epoch.get_or_insert(epoch);
         }
         call.move_to(anchor);
@@ -147,9 +146,8 @@ impl Engine {
         }
     }
 
-    /// Gives up the outgoing legs that nobody has answered: they become orphaned legs, whose far
-    /// ends the new owner tells. Offers are taken back and count for nothing. Returns the parties
-    /// that rang. The `continued` leg is left alone.
+    /// Orphans the unanswered outbound legs except `continued`; the new owner notifies their far ends. Offers are
+    /// cancelled without being counted. Returns the parties that were ringing.
     fn ring_no_more(&mut self, id: CallId, continued: Option<LegId>) -> Vec<Rung> {
         let now = self.state.meta.now;
         let ours =
@@ -160,7 +158,7 @@ impl Engine {
         };
         let mut rung: Vec<Rung> = Vec::new();
         for leg in call.legs.iter().filter(ours) {
-            // The call goes on, and may ring here anew: nobody has missed it.
+            // The call continues and may ring this phone again, so it must not show a missed call.
             self.orphan_leg(&call, leg, Cause::ELSEWHERE);
             if let LegRole::Agent(agent) = &leg.role {
                 self.end_offer(id, agent);
@@ -175,6 +173,7 @@ impl Engine {
             self.untrack_outbound_leg(id, leg);
             self.vacate_leg(id, &leg.role);
             if leg.external.is_some() && matches!(leg.role, LegRole::Trunk(..)) {
+                // The phone is busy until the carrier releases the lost leg, so `redial_released_leg` redials it later.
                 if leg.want == DesiredLegState::Alert
                     && let Some(ringing) = self.state.calls.get_mut(&id).and_then(CallRow::ringing_mut)
                 {
@@ -200,10 +199,10 @@ impl Engine {
         rung
     }
 
-    /// Rings the parties again that rang when the call moved.
+    /// Redials the parties that were ringing when the call moved.
     fn ring_anew(&mut self, id: CallId, tenant: strowger_model::ids::TenantId, rung: &[Rung]) {
         if self.state.emergencies.contains(&id) {
-            // Dialled again by the end of this command.
+            // Redialled at the end of this command.
             self.state.undialled.insert(id);
             return self.forget_lost_attempt(id);
         }
@@ -219,7 +218,7 @@ impl Engine {
                     self.forget_lost_attempt(id);
                     match self.dial_out(id, forwarded.clone()) {
                         Ok(()) => return,
-                        // Its own channel is free once the far end has let go.
+                        // The lost leg's channel is freed once the far end releases it.
                         Err(DialOutError::Full) => {
                             return self.requeue_forward(id, forwarded.as_ref());
                         }
@@ -237,7 +236,8 @@ impl Engine {
         }
     }
 
-    /// The carrier has released a leg, so its phone is no longer busy with it. `None` unless it awaits a redial.
+    /// Redials a lost leg once the carrier has released it, so that its phone is no longer busy. `None` unless it
+    /// awaits a redial.
     fn redial_released_leg(&mut self, id: CallId, leg: LegId) -> Option<()> {
         let call = self.state.calls.get(&id)?;
         let index = call.ringing()?.redial.iter().position(|lost| *lost == leg)?;
@@ -257,15 +257,14 @@ impl Engine {
         }
     }
 
-    /// Forgets attempts over a trunk that ended with their node: they did not fail, so the same
-    /// destination may be tried again.
+    /// Removes trunk attempts that ended with their node: they did not fail, so the same destination may be retried.
     fn forget_lost_attempt(&mut self, id: CallId) {
         if let Some(call) = self.state.calls.get_mut(&id) {
             call.legs.retain(|leg| !(leg.is_outside_party() && leg.cause == Some(Cause::NODE_LOST)));
         }
     }
 
-    /// The far ends of these orphaned legs have given a final answer.
+    /// Drops orphaned legs whose far ends have sent a final response.
     pub(crate) fn orphaned_legs_released(&mut self, legs: &[LegId]) -> Reply {
         for leg in legs {
             self.drop_orphaned_leg(*leg);
@@ -309,7 +308,7 @@ impl Engine {
                 row.holder = None;
                 self.state.batch.wakes.push(Wake::Cluster);
             }
-            // It may have gone its own way before the present site, and have calls of its own.
+            // It may have been placed independently under an earlier site, and have calls of its own.
             if let Some(before) = before {
                 self.move_calls(before);
             }

@@ -15,7 +15,7 @@ use strowger_state::Wake;
 
 use crate::Engine;
 
-/// The address that each one moves with; itself for a lead.
+/// Maps each address to the lead that it moves with; a lead maps to itself.
 type Leads = BTreeMap<IpAddr, IpAddr>;
 
 impl Engine {
@@ -45,6 +45,7 @@ impl Engine {
         });
         let retired: Vec<_> = retired.collect();
         plan.extend(retired);
+        // `since` dates the plan, so comparing it would make an unchanged plan look new.
         let undated = |member: GroupMembership| GroupMembership { since: 0, ..member };
         let is_current = |row: &AddressRow| row.membership.map(undated) == plan.get(&row.address).copied().map(undated);
         if self.state.addresses.values().all(is_current) {
@@ -57,7 +58,7 @@ impl Engine {
         self.state.batch.wakes.push(Wake::Cluster);
     }
 
-    /// The same after a host's subnets have changed. Hosts may drop a subnet while its link is down, which must not
+    /// Replans after a host's subnets have changed. A host may drop a subnet while its link is down, which must not
     /// dissolve the groups.
     pub(crate) fn replan_groups(&mut self) {
         let hosts = HostSubnets::new(&self.state.nodes);
@@ -66,7 +67,7 @@ impl Engine {
         }
     }
 
-    /// Assigns new leads before their members, which would otherwise start on other nodes and move at once.
+    /// Assigns new leads before their members, which would otherwise start on other nodes and move immediately.
     pub(crate) fn assign_new_groups(&mut self) {
         let new = self.state.addresses.values().filter(|row| row.epoch == 0 && row.membership.is_some());
         let mut new: Vec<_> = new.map(|row| (row.place, row.address, row.lead())).collect();
@@ -81,7 +82,7 @@ impl Engine {
         self.settle_groups();
     }
 
-    /// Brings the placement in line with the plan, as far as live calls and barred nodes allow.
+    /// Converges the placement on the plan, as far as live calls and barred nodes allow.
     pub(crate) fn settle_groups(&mut self) {
         let is_settled =
             |row: &AddressRow| row.membership.is_none_or(|member| row.follows == member.lead && row.holder.is_some());
@@ -96,6 +97,7 @@ impl Engine {
             return;
         }
         let is_safe = self.is_lossless(&placement);
+        // A regrouping that would drop a call waits. An unassigned address that becomes its own lead need not.
         let is_due = |row: &AddressRow| changes(row) && (is_safe || (row.holder.is_none() && follows(row).is_none()));
         if self.state.addresses.values().any(is_due) {
             for row in self.state.addresses.iter_mut_if(is_due) {
@@ -127,7 +129,8 @@ impl Engine {
         let planned: Leads = planned.collect();
         let merged = self.merge_with_current(planned.clone());
         let mut placement = if merged != planned && self.has_legs_of_earlier_plan() { merged } else { planned };
-        // Serving an address apart from its group beats not serving it: the networks may be routed to each other.
+        // Serving an address apart from its group is better than not serving it: the networks may be routable to each
+        // other.
         for row in self.state.addresses.values() {
             let holder = placement.get(&row.address).and_then(|lead| self.holder(*lead));
             let may_hold = |node: NodeId| !row.barred.contains_key(&node);
@@ -141,7 +144,7 @@ impl Engine {
         placement
     }
 
-    /// Joins the planned groups that share a current one, so that no call is split between two nodes.
+    /// Merges the planned groups that overlap a current one, so that no call is split between two nodes.
     fn merge_with_current(&self, mut placement: Leads) -> Leads {
         for row in self.state.addresses.values().filter(|row| row.holder.is_some()) {
             let current = row.follows.and_then(|lead| placement.get(&lead).copied());
@@ -160,6 +163,7 @@ impl Engine {
         let plan = self.state.addresses.values().find_map(|row| row.membership);
         let since = plan.map_or(0, |member| member.since);
         let mut legs = self.state.calls.values().flat_map(|call| &call.legs);
+        // Ids contain the log index, which dates a leg relative to the plan.
         legs.any(|leg| leg.is_live() && leg.id.index() <= since)
     }
 

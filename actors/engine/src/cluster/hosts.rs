@@ -1,8 +1,7 @@
-//! Reports of nodes about their machines: service addresses that they cannot have, their networks,
-//! and the room on their disks. From these follows which addresses a site may name.
+//! Host reports from nodes: service addresses that they cannot hold, their networks, and free disk space. These
+//! determine which addresses a site may use.
 //!
-//! Invariant: an address that a node cannot have is held by another one, or by nobody when
-//! there is none.
+//! Invariant: an address that a node cannot hold is held by another node, or is unassigned if there is none.
 
 use std::net::IpAddr;
 
@@ -17,11 +16,11 @@ use crate::Engine;
 type Incarnation = (NodeId, u64);
 
 impl Engine {
-    /// A node cannot have a service address. If it was to hold the address, the next node gets it.
-    /// If no node can have it, it has no holder until one comes up that may, or reports that it
-    /// can.
+    /// Bars a node from a service address. If it is the holder, the address moves to the next node. If no node is
+    /// eligible, the address stays unassigned until one comes up or is unbarred.
     pub(crate) fn address_barred(&mut self, incarnation: Incarnation, address: IpAddr, why: AddressBarReason) -> Reply {
         let id = incarnation.0;
+        // The report may commit after its node has restarted or been declared down.
         if !self.lives(incarnation) {
             return Reply::Refused(Rejection::Stale);
         }
@@ -33,8 +32,8 @@ impl Engine {
         }
         let held = row.holder == Some(id);
         let before = row.barred.insert(id, why.clone());
-        // If no other node can have the address, a node whose cable was pulled keeps it. Its calls
-        // then miss some audio; without a holder they would be over.
+        // If no other node can hold the address, a node that lost its link keeps it. Its calls then lose some audio;
+        // without a holder they would be dropped.
         let is_last = || self.placement().next_holder(&row).is_none();
         if held && why.is_outage() && is_last() && !self.has_group_standby(&row, id) {
             if row.trouble.is_none()
@@ -46,6 +45,7 @@ impl Engine {
         }
         if held && self.placement().is_in_preferred_zone(&row) {
             let primary = row.follows.unwrap_or(address);
+            // Backs off the next failback, so that the address does not flap between zones.
             self.state.meta.failbacks.record_refusal(primary, self.state.meta.now);
         }
         if held {
@@ -57,6 +57,7 @@ impl Engine {
             self.event("address.barred", address, fields);
         }
         if held {
+            // Evacuate first, as in `node_down`, so that these calls land on addresses that other nodes already hold.
             self.evacuate_calls(id, Some(address));
             self.assign_addresses();
             self.settle_groups();
@@ -66,7 +67,7 @@ impl Engine {
         Reply::Done
     }
 
-    /// A node can have an address again, or serve one that it kept.
+    /// Records that a node can hold an address again, or can serve one that it kept.
     pub(crate) fn address_unbarred(&mut self, incarnation: Incarnation, address: IpAddr) -> Reply {
         if !self.lives(incarnation) {
             return Reply::Refused(Rejection::Stale);
@@ -98,7 +99,7 @@ impl Engine {
             return Reply::Refused(Rejection::Stale);
         };
         let disk = (host.disk != node.host.disk).then_some(host.disk);
-        // That stays so when the node is gone.
+        // Sticky: it remains set after the node is gone.
         self.state.meta.key_saved |= host.backups.key_saved;
         let has_new_subnets = node.host.networks != host.networks;
         node.host = host;

@@ -1,4 +1,4 @@
-//! Cluster: the rules that `apply` runs.
+//! Cluster state transitions.
 
 mod addresses;
 mod clock;

@@ -26,17 +26,17 @@ use strowger_state::Wake;
 
 use crate::Engine;
 
-/// Whether the passwords of extensions that leave the site are kept.
+/// Whether to retain the passwords of extensions removed from the site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RemovalMode {
-    /// They go with their extensions.
+    /// Delete them with their extensions.
     Forgotten,
-    /// They wait for their extensions to come back.
+    /// Retain them in case the extensions are restored.
     Kept,
 }
 
 impl Engine {
-    /// A node has started, as a new incarnation. It goes on with the calls of the earlier ones.
+    /// Registers a new incarnation of a node, which resumes the calls of earlier ones.
     pub(crate) fn node_up(
         &mut self,
         id: NodeId,
@@ -54,6 +54,7 @@ impl Engine {
                 let why = format!("the state of {id} was found wrong; remove it and join anew");
                 return Reply::Refused(Rejection::Conflict(why));
             }
+            // A delayed `NodeUp` from an earlier process must not displace its successor.
             Some(known) if known.incarnation > incarnation => {
                 return Reply::Refused(Rejection::Stale);
             }
@@ -61,10 +62,9 @@ impl Engine {
                 return Reply::Done;
             }
             Some(known) if known.incarnation == incarnation => {
-                // It was declared down while it was alive: it may come back as the same
-                // incarnation.
+                // It was declared down while still alive, so it may rejoin as the same incarnation.
             }
-            // The new incarnation goes on with the calls of an older one.
+            // The new incarnation resumes the older one's calls.
             Some(_) | None => {}
         }
         if let Some(why) = self.node_address_conflict(address) {
@@ -94,8 +94,8 @@ impl Engine {
         };
         self.state.nodes.insert(row);
         self.event("node.up", id, [("address", address.to_string().into())]);
-        // The machine may have got addresses meanwhile, so the node tries them anew. If another
-        // machine answered at an address, the node asks there first, and reports when it is silent.
+        // The host may have gained addresses in the meantime, so retry them. After an address conflict, the node probes
+        // first and reports once the other machine stops answering.
         let is_tried_anew = |row: &AddressRow| {
             let why = row.barred.get(&id);
             why.is_some_and(|why| !matches!(why, AddressBarReason::Answers(_)))
@@ -109,9 +109,8 @@ impl Engine {
             }
             self.evacuate_calls(id, None);
         }
-        // An older incarnation that was never declared down still holds addresses. The new one
-        // holds them with a higher epoch, so late messages of the older one about them are out of
-        // date.
+        // An older incarnation that was never declared down still holds addresses. Bump their epochs to fence its late
+        // messages.
         let held: Vec<IpAddr> =
             self.state.addresses.values().filter(|row| row.holder == Some(id)).map(|row| row.address).collect();
         for address in held {
@@ -125,12 +124,13 @@ impl Engine {
         Reply::Done
     }
 
-    /// Puts a feature level in force that every node reads.
+    /// Activates a feature level that every node supports.
     pub(crate) fn raise_level(&mut self, level: u32) -> Reply {
         if level <= self.state.meta.feature_level {
             return Reply::Done;
         }
-        // A restored cluster has no nodes yet. Raising it to level 2 stays refused, which is a sealed decision.
+        // A restored cluster has no nodes yet. Raising it to level 2 is still refused, because that level's behaviour
+        // is sealed.
         if self.supported_level().map_or(level < 3, |read| read < level) {
             let why = format!("a node does not read feature level {level}");
             return Reply::Refused(Rejection::Conflict(why));
@@ -146,12 +146,13 @@ impl Engine {
         Reply::Done
     }
 
-    /// An incarnation of a node is over: its addresses move, and its calls with them.
+    /// Marks a node's incarnation as down, and fails over its addresses and calls.
     pub(crate) fn node_down(&mut self, id: NodeId, incarnation: u64) -> Reply {
         let now = self.state.meta.now;
         let Some(node) = self.state.nodes.get(&id) else {
             return Reply::Refused(Rejection::NotFound(id.to_string()));
         };
+        // The node may have restarted since the verdict, which must not take down the new incarnation.
         if node.incarnation != incarnation {
             return Reply::Refused(Rejection::Stale);
         }
@@ -167,8 +168,8 @@ impl Engine {
         for address in self.state.addresses.iter_mut_if(held) {
             (address.holder, address.lost_at) = (None, now);
         }
-        // Calls that leave their addresses go first. So they move to addresses that survivors
-        // surely hold, not to one that its new holder may turn out not to have.
+        // Evacuate calls that change address first, so that they land on addresses that survivors already hold, not on
+        // one that its new holder may fail to acquire.
         self.evacuate_calls(id, None);
         self.assign_addresses();
         self.move_calls(id);
@@ -176,9 +177,9 @@ impl Engine {
         Reply::Done
     }
 
-    /// A cluster was founded from a backup. The nodes that the backup knew are not part of it, and
-    /// nobody can go on with their calls. Each call leaves its record. The far ends are told
-    /// nothing, because they may still be talking in the cluster from which the backup was taken.
+    /// Resets a cluster bootstrapped from a backup. The backup's nodes are not members, and their calls cannot be
+    /// resumed; each leaves its CDR. The far ends are not notified, because their calls may still be live in the
+    /// original cluster.
     pub(crate) fn reset_after_restore(&mut self, rows: &mut dyn Rows) -> Reply {
         for address in self.state.addresses.iter_mut_if(|_| true) {
             address.holder = None;
@@ -194,7 +195,7 @@ impl Engine {
         self.orphaned_legs_released(&legs);
         self.state.compare = strowger_state::compare::CompareRow::default();
         self.state.batch.compare = true;
-        // The new cluster has another key, so its admin token is another one anyway.
+        // The new cluster has a different key, so its admin token differs anyway.
         self.state.meta.admin_renewals = 0;
         self.state.meta.key_saved = false;
         self.reprovision_after_restore(rows);
@@ -218,8 +219,8 @@ impl Engine {
         Ok(())
     }
 
-    /// Forgets a node that is down. The request is in the audit trail already: it is noted before the node leaves the
-    /// group, which comes before this command. A refusal is noted.
+    /// Removes a node that is down. The request was already audited before the node left the Raft group, which precedes
+    /// this command, so only a refusal is audited here.
     pub(crate) fn forget_node(&mut self, id: NodeId) -> Result<(), Rejection> {
         match self.state.nodes.get(&id) {
             None => return Err(Rejection::NotFound(id.to_string())),
@@ -235,16 +236,14 @@ impl Engine {
         Ok(())
     }
 
-    /// Moves addresses without live calls from the node with most to the node with fewest, so that
-    /// a node that came back carries its share again. The addresses of a draining node move
-    /// together with their calls.
+    /// Moves idle addresses from the most to the least loaded node, so that a recovered node takes its share again. A
+    /// draining node's addresses move together with their calls.
     pub(crate) fn rebalance(&mut self) {
         self.settle_groups();
         self.return_pinned_addresses();
         self.evacuate_draining_nodes();
         self.fail_back();
-        // Each move lessens the difference, so that as many moves as there are addresses
-        // always suffice.
+        // Each move reduces the imbalance, so one move per address always suffices.
         for _ in 0..self.state.addresses.len() {
             if !self.rebalance_one() {
                 break;
@@ -272,7 +271,7 @@ impl Engine {
             .filter(|row| row.follows.is_none() && !in_use.contains(&row.address))
             .filter(|row| !self.is_pinned(row.address))
             .min_by_key(|row| {
-                // A node prefers the places it had at the start.
+                // Prefer the addresses that the node held initially.
                 let count = u32::try_from(self.state.nodes.len()).unwrap_or(1).max(1);
                 let home = self.state.nodes.keys().nth(usize::try_from(row.place % count).unwrap_or(0));
                 (home != Some(&to), row.place)
@@ -284,7 +283,8 @@ impl Engine {
         idle.is_some()
     }
 
-    /// Puts a site in force. Live calls go on; counters stay. `rollback` is the version that it equals.
+    /// Applies a site configuration, preserving live calls and counters. `rollback` is the version being restored, if
+    /// any.
     pub(crate) fn apply_site(
         &mut self,
         rows: &mut dyn Rows,
@@ -294,6 +294,8 @@ impl Engine {
     ) -> Reply {
         let tenant = apply.site.tenant.clone();
         let current = self.state.sites.get(&tenant).map_or(0, |row| row.version);
+        // The change was prepared against `base`, so applying it to a later version could overwrite a concurrent
+        // change.
         if apply.base != current {
             return Reply::Refused(Rejection::Stale);
         }
@@ -308,7 +310,7 @@ impl Engine {
             site: apply.site,
             text: apply.text,
             tenures: match (leaving, rollback) {
-                // A level-1 rollback does not say which version returns.
+                // A level-1 rollback does not specify the version that it restores.
                 (RemovalMode::Kept, None) => self.tenures(&tenant),
                 _ => Arc::new(self.tenures_after(&site, rollback)),
             },
@@ -318,7 +320,7 @@ impl Engine {
         let gone = before.iter().flat_map(|site| site.extensions.keys());
         let gone = gone.filter(|one| !site.extensions.contains_key(one));
         for extension in gone.filter(|_| leaving == RemovalMode::Forgotten) {
-            // If the extension is added again later, its old password is not valid any more.
+            // Invalidate the password, in case the extension is added again later.
             let key = (tenant.clone(), extension.clone());
             self.state.batch.secrets.push((key, None));
         }
@@ -329,7 +331,7 @@ impl Engine {
         }
         self.state.sites.insert(Arc::new(row));
         let removal = Removal { version, at: self.state.meta.now };
-        // The next holder of a name that a rollback has freed inherits no data either.
+        // The next owner of a name that a rollback has freed inherits no data either.
         let data = if rollback.is_some() && self.has_level(3) { RemovalMode::Forgotten } else { leaving };
         self.retire_predecessors(rows, &site, removal, data);
         if let Some(version) = rollback {
@@ -340,7 +342,7 @@ impl Engine {
         self.site_addresses(&site);
         self.site_registrations(&tenant, &site);
         self.reconcile_bindings(&tenant, &site);
-        // A rollback can give an unchanged agent's name to another holder.
+        // A rollback can give an unchanged agent's name to another owner.
         let keeps_pools = self.has_level(3)
             && leaving == RemovalMode::Forgotten
             && before.as_deref().is_some_and(|old| has_same_pools(old, &site));
@@ -389,7 +391,7 @@ impl Engine {
         Reply::Site { version }
     }
 
-    /// Retains the rows of removed objects. An object whose name passes to another holder is removed first.
+    /// Retains the rows of removed objects. An object whose name passes to another owner is removed first.
     fn retire_predecessors(&mut self, rows: &dyn Rows, site: &Site, removal: Removal, leaving: RemovalMode) {
         let tenures = self.tenures(&site.tenant);
         let mut remaining = Cow::Borrowed(site);
@@ -418,8 +420,7 @@ impl Engine {
         }
     }
 
-    /// Ends the calls that wait in queues that have left the site: nobody would ever be
-    /// offered them.
+    /// Ends the calls waiting in removed queues, which no agent would ever be offered.
     fn site_queues(&mut self, tenant: &TenantId, site: &Site) {
         let stranded: Vec<CallId> = self
             .state
@@ -436,10 +437,10 @@ impl Engine {
     fn site_addresses(&mut self, site: &Site) {
         let in_use: BTreeSet<IpAddr> =
             self.state.calls.values().map(|call| self.placement_lead(call.address)).collect();
-        // Addresses belong to the cluster: another tenant's site may name them too.
+        // Addresses are cluster-wide: another tenant's site may list them too.
         let named: BTreeSet<IpAddr> =
             self.state.sites.values().flat_map(|row| &row.site.service_addresses).copied().collect();
-        // A party of a call at an IPv4 address may be at the IPv6 address that accompanies it.
+        // A call anchored at an IPv4 address may have a party on the paired IPv6 address.
         let is_free = |row: &&AddressRow| {
             let mut used = std::iter::once(row.address).chain(row.follows);
             !named.contains(&row.address) && !used.any(|one| in_use.contains(&one))
@@ -471,7 +472,7 @@ impl Engine {
             row.place = place;
             row.routed = site.is_routed(*address);
             if site.takeover == FailoverMode::Address {
-                // Such addresses follow their holder, whichever machine had them before.
+                // In this mode addresses move with their holder, whichever machine had them before.
                 row.barred.retain(|_, why| *why != AddressBarReason::NotHere);
             }
         }
@@ -488,7 +489,7 @@ impl Engine {
     fn remove_unlisted_agents(&mut self, tenant: &TenantId, site: &Site) {
         let unlisted = self.state.agents.keys_if(|(of, id), _| of == tenant && !site.agents.contains_key(id));
         for key in unlisted {
-            // An agent in a call stays until it ends and leaves with the next change.
+            // An agent on a call is kept, and removed by a site change after the call ends.
             let idle = self
                 .state
                 .agents
@@ -524,7 +525,7 @@ impl Engine {
         for (id, spec) in &site.agents {
             self.site_agent(tenant, id, spec);
         }
-        // Phones may have gone or come with the change, so each agent's state is worked out anew.
+        // The change may have added or removed phones, so recompute every agent's state.
         for key in self.state.agents.keys_if(|key, _| key.0 == *tenant) {
             self.state.agents.mark_pending(&key);
         }

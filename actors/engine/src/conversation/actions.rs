@@ -1,4 +1,4 @@
-//! The command handler of conversations, and the operations of agents, supervisors and customers.
+//! The conversation command handler, and the operations of agents, supervisors and customers.
 
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::conversation::keys::{self, AliasKind};
@@ -85,6 +85,8 @@ impl Engine {
     ) -> Result<ConversationReply, Rejection> {
         let row = self.load_conversation(rows, id).filter(|row| row.tenant == tenant);
         let mut row = row.ok_or_else(|| Rejection::NotFound(format!("interaction {id}")))?;
+        // Before the checks, because the first attempt may have changed the phase or the agent so that a retry fails
+        // them.
         if let Some(known) = repeated(rows, &row, agent.as_ref(), &action) {
             return Ok(self.message_reply(known, true));
         }
@@ -380,13 +382,13 @@ impl Engine {
                 self.append_message(rows, row, MessageSender::Automatic, MessageContent::text(question)).is_ok();
             row.survey_sent = row.survey_pending && self.has_level(3);
         }
-        // The idle timeout may have been faster than the agent's wrap-up.
+        // The idle timeout may have closed it before the agent finished wrap-up.
         let reason = row.closed().map_or(CloseReason::Resolved, |(_, reason)| reason);
         self.close_conversation(rows, row, reason, outcome);
         Ok(())
     }
 
-    /// Only a customer whom somebody has answered is asked, and only until they have rated.
+    /// The survey question, if the customer has had a reply and has not yet been surveyed.
     fn survey_question(&self, row: &ConversationRow) -> Option<String> {
         let is_due = (row.is_active() || row.is_parked())
             && row.first_response_ms.is_some()
@@ -516,7 +518,7 @@ fn repeated(rows: &dyn Rows, row: &ConversationRow, agent: Option<&AgentId>, act
     is_done.then_some(message_id(row.id, row.messages))
 }
 
-/// True if only one of the draft and a sent message is a reply to the customer.
+/// Whether exactly one of the draft and the sent message is a reply to the customer.
 fn has_unrelated_draft(rows: &dyn Rows, row: &ConversationRow, sent: &MessageContent) -> bool {
     let Some(draft) = read::draft(rows, row.id).filter(|draft| draft.text != sent.text) else {
         return false;

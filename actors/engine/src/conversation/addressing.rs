@@ -1,4 +1,4 @@
-//! Completes the envelope of an agent's e-mail, and keeps notes and side threads from the customer.
+//! Completes the envelope of an agent's e-mail, and prevents notes and side threads from reaching the customer.
 
 use strowger_model::command::Rejection;
 use strowger_model::conversation::{
@@ -63,7 +63,7 @@ impl Engine {
         content.check().map_err(Rejection::Conflict)
     }
 
-    /// A copy to the account itself would come back as a new message.
+    /// Rejects the account's own addresses: a copy would loop back as a new message.
     pub(crate) fn check_recipients(&self, row: &ConversationRow, envelope: &MailEnvelope) -> Result<(), Rejection> {
         let spec = self.account_spec(&row.tenant, &row.account);
         let own = envelope

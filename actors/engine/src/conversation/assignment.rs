@@ -11,7 +11,7 @@ use strowger_model::statistics::tally::Fact;
 use crate::Engine;
 
 impl Engine {
-    /// Makes an agent the owner. A parked conversation stays parked; any other is reserved until they are free.
+    /// Makes an agent the owner. A parked conversation stays parked; any other is reserved until the agent is free.
     pub(crate) fn assign_owner(
         &mut self,
         rows: &dyn Rows,
@@ -52,7 +52,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Gives a conversation to an agent without an offer. One that has never been in its queue counts there now.
+    /// Assigns a conversation to an agent without an offer. If it was never queued, it is counted for its queue now.
     pub(crate) fn take_up_conversation(&mut self, rows: &dyn Rows, row: &mut ConversationRow, agent: AgentId) {
         self.backfill_counts(row);
         if self.has_level(3) && row.counts.queues.is_empty() {
@@ -63,7 +63,7 @@ impl Engine {
         self.activate_conversation(rows, row, agent);
     }
 
-    /// The acting agent takes it, even above their capacity. Without one, it is routed.
+    /// Resumes a conversation with the acting agent, even above their capacity. Without an agent, it is routed.
     pub(crate) fn resume_conversation(
         &mut self,
         rows: &dyn Rows,

@@ -1,4 +1,4 @@
-//! Attachments are uploaded before the message that names them, and belong to one conversation.
+//! Attachments are uploaded before the message that references them, and belong to one conversation.
 
 use strowger_model::command::Rejection;
 use strowger_model::conversation::{Attachment, AttachmentRow, ConversationRow, MessageContent, keys, read};
@@ -10,7 +10,7 @@ use strowger_state::Wake;
 use crate::Engine;
 
 impl Engine {
-    /// The row has no file name yet, because an erasure could not find it.
+    /// Reserves an attachment id. The file name is not stored yet, because an erasure could not find it.
     pub(crate) fn reserve_upload(&mut self, rows: &mut dyn Rows, bytes: u64) -> AttachmentId {
         let id = AttachmentId(self.mint_id());
         let reserved = AttachmentRow {
@@ -157,6 +157,7 @@ impl Engine {
         let (id, mut writer) = (stored.file.id, self.writer(rows));
         writer.delete(Table::Attachment, &id.0.to_be_bytes());
         writer.delete(Table::ConversationIndex, &keys::attachment_entry(stored.conversation, id));
+        // Content stored outside the log has no chunk rows to delete.
         if stored.hash.is_some() || stored.is_reserved() {
             writer.wakes.push(Wake::Attachment(id));
             return;

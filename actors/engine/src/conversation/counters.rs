@@ -1,4 +1,5 @@
-//! Counts a conversation once, however often it returns to a queue or is closed. Below feature level 3, each time counts.
+//! Conversation statistics. A conversation counts once, however often it is requeued or closed; below feature level 3,
+//! every occurrence counts.
 //!
 //! Spam and merged duplicates are retracted from the intervals that counted them.
 
@@ -13,7 +14,8 @@ use super::save::stats_subjects;
 use crate::Engine;
 
 impl Engine {
-    /// Infers what was counted of a conversation that began below level 3. Call it before the phase changes.
+    /// Infers what was already counted for a conversation that began below level 3. Must be called before the phase
+    /// changes.
     pub(crate) fn backfill_counts(&self, row: &mut ConversationRow) {
         let counts = &row.counts;
         if !self.has_level(3) || counts.is_accepted || counts.is_revisit || !counts.queues.is_empty() {
@@ -42,7 +44,7 @@ impl Engine {
         self.count_queue_fact(row, None, Fact::Entered);
     }
 
-    /// Counts a fact of the current queue entry. A revisit counts only for an agent who is new to the conversation.
+    /// Counts an event of the current queue entry. A revisit counts only for an agent who is new to the conversation.
     pub(crate) fn count_queue_fact(&mut self, row: &mut ConversationRow, agent: Option<&AgentId>, fact: Fact) {
         let subjects = if !row.counts.is_revisit {
             self.count_conversation(row, agent, |tally| tally.record(fact));
@@ -84,7 +86,7 @@ impl Engine {
         row.counts.outcome = self.has_level(3).then_some((now.0, subjects));
     }
 
-    /// Removes spam from the statistics. If it is resumed, it counts anew.
+    /// Removes spam from the statistics. If it is resumed, it is counted again.
     pub(crate) fn retract_spam(&mut self, row: &mut ConversationRow) {
         self.backfill_counts(row);
         self.retract_queue_facts(row, |_| false);
@@ -95,7 +97,7 @@ impl Engine {
         }
     }
 
-    /// Leaves `target` with the counts of one conversation: the older one that has been taken up, or else its own.
+    /// Leaves `target` with the counts of a single conversation: the older one that was accepted, or else its own.
     pub(crate) fn merge_counts(&mut self, source: &mut ConversationRow, target: &mut ConversationRow) {
         self.backfill_counts(source);
         self.backfill_counts(target);
@@ -167,7 +169,7 @@ impl Engine {
             .collect()
     }
 
-    /// The time since the customer wrote, without closed hours, ms.
+    /// The time since the customer's message in ms, excluding closed hours.
     pub(crate) fn first_response_time(&self, row: &ConversationRow, since: TimeMs) -> u64 {
         let now = self.state.meta.now;
         let closed_ms = row.counts.closed_baseline.as_ref().and_then(|(name, baseline)| {

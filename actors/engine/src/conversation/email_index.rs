@@ -13,7 +13,7 @@ use strowger_model::site::Site;
 
 use crate::Engine;
 
-/// Customers indexed by one command.
+/// Customers indexed per command.
 const BACKFILL_PAGE: usize = 256;
 
 fn needs_index(site: &Site) -> bool {
@@ -29,7 +29,7 @@ fn entries(tenant: &TenantId, profile: Option<&Profile>) -> Vec<Vec<u8>> {
 }
 
 impl Engine {
-    /// Follows a change of a customer's profile.
+    /// Updates the index after a change to a customer's profile.
     pub(crate) fn index_emails(
         &mut self,
         rows: &mut dyn Rows,

@@ -105,7 +105,7 @@ impl Engine {
         Ok(self.message_reply(id, false))
     }
 
-    /// Appends an inbound message. A late SMS reply follows copies of the texts that it answers.
+    /// Appends an inbound message. A late SMS reply is preceded by copies of the texts that it answers.
     fn append_inbound(
         &mut self,
         rows: &mut dyn Rows,
@@ -114,7 +114,7 @@ impl Engine {
         needs_context: bool,
     ) -> Result<Message, Rejection> {
         let texts = if needs_context { self.unanswered_texts(rows, row) } else { Vec::new() };
-        // They are written once the message can no longer be refused.
+        // Reserve their sequence numbers now; the copies are written once the message can no longer be rejected.
         row.messages += u32::try_from(texts.len()).unwrap_or(0);
         let message = self.append_message(rows, row, MessageSender::Customer, content)?;
         self.copy_texts(rows, row, texts);
@@ -143,7 +143,7 @@ impl Engine {
         }
     }
 
-    /// Queues an outbound message. A new conversation is closed at once, and a reply reopens it.
+    /// Queues an outbound message. A new conversation is closed immediately, and a reply reopens it.
     pub(crate) fn start_conversation(
         &mut self,
         rows: &mut dyn Rows,

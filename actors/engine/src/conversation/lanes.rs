@@ -1,5 +1,5 @@
-//! Each channel has its own instance of the ACD's pools, a lane. Membership, skills, loans and both orders are those of
-//! calls; only an agent's readiness differs.
+//! Each channel has its own instance of the ACD's pools. Membership, skills, temporary assignments, and caller and
+//! agent ordering are the same as for calls; only agent readiness differs.
 
 use std::borrow::Cow;
 
@@ -17,7 +17,8 @@ impl Engine {
             .map_or_else(|| Cow::Owned(AccountSpec::new(row.medium())), Cow::Borrowed)
     }
 
-    /// Updates an agent in every lane, and has the conversations reviewed that depend on an unavailable one.
+    /// Updates an agent in every channel's pools. If the agent is unavailable, schedules a review of the conversations
+    /// that depend on them.
     pub(crate) fn update_agent_lanes(&mut self, key: &TenantKey<AgentId>) {
         if self.state.conversation_index.lanes.is_empty() {
             return;
@@ -40,13 +41,14 @@ impl Engine {
         }
     }
 
-    /// Rebuilds the lanes after a change of the site or a loan, and has every open conversation reviewed.
+    /// Rebuilds the pools after the site or a temporary assignment changes, and schedules a review of every open
+    /// conversation.
     pub(crate) fn rebuild_lanes(&mut self) {
         self.state.conversation_index = self.derived_conversation_index();
         self.review_all_lanes();
     }
 
-    /// Like `State::rebuild_lanes` for a site with the same pools.
+    /// A cheaper `rebuild_channel_pools` for a site change that leaves the pools intact.
     pub(crate) fn refresh_lane_requests(&mut self) {
         let mut lanes = std::mem::take(&mut self.state.conversation_index.lanes);
         for row in self.state.conversations.values() {
@@ -69,7 +71,7 @@ impl Engine {
         self.state.conversation_index.lanes.values_mut().for_each(Dispatch::mark_all_dirty);
     }
 
-    /// The searches of a lane in which a match may have become possible.
+    /// A channel's searches in which a match may have become possible.
     pub(crate) fn take_lane_searches(&mut self, medium: Medium) -> Vec<AgentSearch> {
         self.state.conversation_index.lanes.get_mut(&medium).map(Dispatch::take_dirty).unwrap_or_default()
     }

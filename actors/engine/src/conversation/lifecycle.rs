@@ -1,4 +1,4 @@
-//! The transitions of a conversation: queued, accepted, closed; with their statistics and the timeline entry.
+//! Conversation transitions (queued, accepted, closed), with their statistics and timeline entries.
 
 use strowger_model::acd::survey::{SATISFIED, SCORE};
 use strowger_model::call::{Disposition, QueueEntry};
@@ -20,7 +20,7 @@ use strowger_model::statistics::tally::Fact;
 use crate::Engine;
 
 impl Engine {
-    /// Links the customer with the party's address, unless several have it. A chat visitor is never matched.
+    /// Links the customer who has the party's address, unless it is ambiguous. A chat visitor is never matched.
     pub(crate) fn identify_party(&self, rows: &dyn Rows, row: &mut ConversationRow) -> Option<Customer> {
         let customer = match &row.customer {
             Some(id) => read_customer(rows, &row.tenant, id)?,
@@ -50,7 +50,7 @@ impl Engine {
         self.end_conversation_phase(row, Fact::Overflowed);
         self.drop_departed_owner(row);
         let now = self.state.meta.now;
-        // An owner would never get to a conversation that stands behind the queue's backlog.
+        // An owned conversation keeps its seniority; behind the queue's backlog, its owner would never reach it.
         let is_reopened = row.closed().is_some() && row.owner.is_none();
         (row.queue, row.survey_pending) = (queue, false);
         row.queues.insert(row.queue.clone());
@@ -61,7 +61,7 @@ impl Engine {
         row.queues.insert(queue.clone());
         row.queue = queue.clone();
         let customer = self.identify_party(rows, row);
-        // The pools need `order` to rise with `since`. A requeued conversation keeps its seniority.
+        // The pools require `order` to increase with `since`. A requeued conversation keeps its seniority.
         let (order, since) = if is_reopened { (self.mint_id(), now) } else { (row.id.0, row.started_at) };
         let spec = site.queues.get(&queue);
         let (preferred, sticky_ms) = self.conversation_reservation(row, customer.as_ref()).unzip();
@@ -85,7 +85,7 @@ impl Engine {
         }
     }
 
-    /// The same, into its own queue.
+    /// Re-enqueues a conversation in its own queue.
     pub(crate) fn requeue_conversation(&mut self, rows: &dyn Rows, row: &mut ConversationRow) {
         let queue = row.queue.clone();
         self.enqueue_conversation(rows, row, queue);
@@ -112,7 +112,7 @@ impl Engine {
         (is_new_work(row) && sticky_ms > 0 && is_working).then(|| (agent.clone(), sticky_ms))
     }
 
-    /// The current or last agent, unless their ID has passed to somebody else.
+    /// The current or last agent, unless their ID has since been reassigned.
     pub(crate) fn last_agent_of<'r>(&self, row: &'r ConversationRow) -> Option<&'r AgentId> {
         let tenures = self.tenures(&row.tenant);
         row.agent.as_ref().filter(|agent| {
@@ -121,7 +121,7 @@ impl Engine {
         })
     }
 
-    /// An agent as the owner of a conversation; `None` if it can have none, or the agent was removed.
+    /// The ownership record for `agent`; `None` if the conversation cannot have an owner, or the agent was removed.
     pub(crate) fn ownership_for(&self, row: &ConversationRow, agent: &AgentId) -> Option<ConversationOwner> {
         let exists = self.site(&row.tenant)?.agents.contains_key(agent);
         (exists && self.has_level(3) && !row.is_live_chat()).then(|| ConversationOwner {
@@ -130,7 +130,7 @@ impl Engine {
         })
     }
 
-    /// Clears an owner who was removed, replaced, or moved to another client. True if it did.
+    /// Clears an owner who was removed, replaced, or moved to another client. Returns whether it did.
     pub(crate) fn drop_departed_owner(&self, row: &mut ConversationRow) -> bool {
         let current = row.owner_id().and_then(|agent| self.ownership_for(row, agent));
         row.owner.take_if(|owner| Some(&*owner) != current.as_ref()).is_some()
@@ -153,7 +153,7 @@ impl Engine {
         })
     }
 
-    /// Ends the current phase, and gives the conversation to an agent.
+    /// Ends the current phase, and assigns the conversation to an agent.
     pub(crate) fn activate_conversation(&mut self, rows: &dyn Rows, row: &mut ConversationRow, agent: AgentId) {
         self.backfill_counts(row);
         if let Some(visit) = row.queue_entry() {
@@ -175,13 +175,13 @@ impl Engine {
         self.conversation_event("interaction.accepted", row, []);
     }
 
-    /// The departure of a waiting conversation that somebody takes up.
+    /// The `Answered` event for a waiting conversation that is accepted now.
     pub(crate) fn answered_now(&self, row: &ConversationRow) -> Fact {
         let wait_ms = row.queue_entry().map_or(0, |visit| self.state.meta.now.since(visit.entered_at));
         Fact::Answered { wait_ms, in_target: wait_ms <= self.conversation_settings(row).sl_ms }
     }
 
-    /// Counts the time in a queue, which ends as `departure`, or with an agent.
+    /// Accounts for the current phase: queue time, counted as `departure`, or handle time.
     pub(crate) fn end_conversation_phase(&mut self, row: &mut ConversationRow, departure: Fact) {
         self.backfill_counts(row);
         if let Some(visit) = row.queue_entry() {
@@ -215,7 +215,7 @@ impl Engine {
         let in_target = wait_ms <= self.conversation_settings(row).sl_ms;
         let short_ms =
             self.queue_spec(&(row.tenant.clone(), row.queue.clone())).map_or(0, |spec| spec.short_abandon_ms);
-        // What a supervisor closes in the queue does not count against the service level.
+        // A conversation that a supervisor closes in the queue does not count against the service level.
         let short = reason != CloseReason::Abandoned || wait_ms < short_ms;
         let departure = match reason == CloseReason::Merged {
             true => self.answered_now(row),

@@ -1,5 +1,5 @@
-//! Merges two conversations. Messages, attachments, aliases and the draft move to the target, so that access,
-//! retention and erasure have one row to follow. The source remains as a closed stub that leads there.
+//! Merges two conversations. Messages, attachments, aliases and the draft move to the target, so that access, retention
+//! and erasure deal with a single row. The source remains as a closed stub that points to the target.
 
 use std::collections::BTreeSet;
 use std::mem::take;
@@ -93,7 +93,7 @@ impl Engine {
         }
     }
 
-    /// Work that the source needed is not lost in a parked or closed target.
+    /// Carries the source's phase over, so that its pending work is not lost in a parked or closed target.
     fn continue_merged(&mut self, rows: &mut dyn Rows, source: &ConversationRow, target: &mut ConversationRow) {
         let is_closed = target.closed().is_some();
         if is_closed && source.closed().is_none() {
@@ -118,7 +118,7 @@ impl Engine {
                 target.phase = source.phase.clone();
             }
         } else if let Some((source_closed, _)) = source.closed() {
-            // Retention counts from the later closing.
+            // Retention runs from the later close time.
             if let Some((at, reason)) = target.closed() {
                 target.phase = ConversationPhase::Closed(at.max(source_closed), reason);
                 self.write_timeline(rows, target);
@@ -145,7 +145,7 @@ impl Engine {
         }
     }
 
-    /// Replies, redeliveries and bounces then find the moved messages.
+    /// Repoints aliases, so that replies, redeliveries and bounces find the moved messages.
     fn move_aliases(&mut self, rows: &mut dyn Rows, source: InteractionId, target: &ConversationRow) {
         let prefix = keys::aliases_of(source);
         for (entry, _) in rows.scan(Table::ConversationIndex, &prefix, None, usize::MAX) {
@@ -188,13 +188,13 @@ fn renumber_parent(content: &mut MessageContent, source: &ConversationRow, targe
 fn has_same_address(source: &ConversationRow, target: &ConversationRow) -> bool {
     let (one, other) = (&source.party.address, &target.party.address);
     match source.medium() == Medium::Email {
-        // Mail without a valid sender has a placeholder, which identifies nobody.
+        // Mail without a valid sender has a placeholder address, which must not match.
         true => one.contains('@') && one.eq_ignore_ascii_case(other),
         false => one == other,
     }
 }
 
-/// An access request discloses a whole conversation, and an erasure deletes it, so it must be one person's.
+/// An access request discloses a whole conversation and an erasure deletes it, so it must belong to one person.
 fn check_same_person(rows: &dyn Rows, source: &ConversationRow, target: &ConversationRow) -> Result<(), &'static str> {
     let linked = source.customer.as_ref().zip(target.customer.as_ref());
     if linked.is_some_and(|(one, other)| one != other) {
@@ -266,7 +266,7 @@ fn joined_draft(
 }
 
 fn absorb(target: &mut ConversationRow, source: &mut ConversationRow) {
-    // The source keeps its count, by which an erasure wipes the former rows of its messages.
+    // The source keeps its message count, which an erasure uses to wipe the former rows of its messages.
     target.messages += source.messages;
     target.attachment_bytes += take(&mut source.attachment_bytes);
     target.merged.append(&mut source.merged);

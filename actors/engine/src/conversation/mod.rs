@@ -1,5 +1,5 @@
-//! The rules of conversations. A rule changes a copy of the row and ends with `save_conversation`, which updates
-//! everything that follows from it. It refuses before its first side effect.
+//! Conversation state transitions. Each one modifies a copy of the row and ends with `save_conversation`, which updates
+//! all derived state. Any rejection happens before the first side effect.
 
 mod actions;
 mod addressing;

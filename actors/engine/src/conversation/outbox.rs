@@ -87,7 +87,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Changes a stored message. Every change of status passes here.
+    /// Updates a stored message. Every status change goes through here.
     pub(crate) fn update_message(
         &mut self,
         rows: &mut dyn Rows,
@@ -116,7 +116,7 @@ impl Engine {
         }
     }
 
-    /// Makes the message due that has waited for `finished`.
+    /// Makes the message that was waiting for `finished` due now.
     fn release_successor(&mut self, rows: &mut dyn Rows, row: &ConversationRow, finished: &Message) -> Option<()> {
         let (now, next) = (self.state.meta.now, self.sequence_head(rows, row, finished)?);
         if next.id > finished.id && next.status == MessageStatus::Queued && next.due > Some(now) {
@@ -215,7 +215,7 @@ impl Engine {
         claimed
     }
 
-    /// Applies any correction that a campaign has had since its message was queued.
+    /// Applies any edits made to a campaign since its message was queued.
     fn refresh_content(&self, rows: &dyn Rows, row: &mut ConversationRow, message: &mut Message) -> Result<(), String> {
         if let Some(current) = self.recompose_message(rows, row, message).transpose()? {
             check_envelope(&row.party, &current.subject, &current.content)?;
@@ -227,7 +227,7 @@ impl Engine {
         Ok(())
     }
 
-    /// After a restore: the old cluster has probably sent what was in the outbox of the backup.
+    /// Marks all outbox messages as unknown after a restore: the old cluster has probably sent them.
     pub(crate) fn mark_outboxes_unknown(&mut self, rows: &mut dyn Rows) {
         for account in self.state.accounts.keys().cloned().collect::<Vec<_>>() {
             // Newest first, so that the head of the outbox is searched for only at the end.
@@ -270,9 +270,9 @@ impl Engine {
         };
         self.put_part_aliases(rows, &row, &parts, id);
         if status == MessageStatus::Sent {
-            // The ids of an e-mail are aliases: ours, and the one that the server gave it.
+            // An e-mail's part ids are aliases of one message: our id, and the one that the server assigned.
             let billed = match self.has_level(3) && row.medium() == Medium::Email {
-                // One that reached some recipients earlier has been billed.
+                // An e-mail that reached some recipients earlier has already been billed.
                 true => u64::from(message.undelivered.is_empty()),
                 false => parts.len().max(1) as u64,
             };
@@ -300,14 +300,14 @@ impl Engine {
     ) -> Option<MessageId> {
         let id = read::resolve_alias(rows, &keys::alias(AliasKind::Part, (&account.0, &account.1, ""), &part))?;
         let (row, message) = self.load_message(rows, account, id).ok()?;
-        // Otherwise it is a repetition, or belongs to an earlier attempt.
+        // Any other receipt is a duplicate, or belongs to an earlier attempt.
         let is_sent = message.status == MessageStatus::Sent;
         if is_sent && message.parts.contains_key(&part) || message.accepted.contains(&part) {
             self.update_message(rows, &row, message, |message| {
                 message.parts.insert(part, true);
                 if error.is_some() {
                     (message.status, message.error, message.dismissed) = (MessageStatus::Failed, error, false);
-                    // With a part lost, a retry starts over.
+                    // If a part is lost, a retry resends the whole message.
                     (message.due, message.accepted) = (None, Vec::new());
                 } else if is_sent && message.parts.values().all(|confirmed| *confirmed) {
                     message.status = MessageStatus::Delivered;
@@ -318,7 +318,7 @@ impl Engine {
         Some(id)
     }
 
-    /// Moves the retries and claims of all outboxes with a step of the date.
+    /// Shifts the retry and lease times of all outboxes after a clock step.
     pub(crate) fn shift_outboxes(&mut self, rows: &mut dyn Rows, shift: TimeShift) {
         for account in self.state.accounts.keys().cloned().collect::<Vec<_>>() {
             let outbox = read::outbox(rows, (&account.0, &account.1), TimeMs(0), usize::MAX);

@@ -1,7 +1,7 @@
-//! The order in which an outbox is sent, from feature level 3.
+//! Outbox send order, from feature level 3.
 //!
-//! The messages of a *sequence* leave one after the other: an e-mail conversation, or all texts to one address.
-//! Campaign messages belong to none, since they may be withheld for hours, and they yield to all other messages.
+//! The messages of a *sequence* (an e-mail conversation, or all texts to one address) are sent in order. Campaign
+//! messages belong to no sequence, since they may be withheld for hours, and they yield to all other messages.
 
 use strowger_model::conversation::{ConversationRow, Medium, Message, MessageId, MessageStatus, keys, read};
 use strowger_model::encoding::decode_row;
@@ -38,7 +38,7 @@ impl Engine {
         read::due_page(rows, &prefix, from, limits::CONVERSATION_BATCH)
     }
 
-    /// If a queued message must wait for an earlier one, when that is due.
+    /// The due time of the earlier message that a queued one must wait for, if any.
     pub(crate) fn predecessor_due(&self, rows: &dyn Rows, row: &ConversationRow, message: &Message) -> Option<TimeMs> {
         let head = self.sequence_head(rows, row, message)?;
         head.due.filter(|_| head.id < message.id && message.status == MessageStatus::Queued)

@@ -1,4 +1,4 @@
-//! Pending and snoozed conversations, and what brings a parked or closed one back: a message, a bounce or a deadline.
+//! Pending and snoozed conversations, and reopening a parked or closed one on a message, a bounce or a deadline.
 //!
 //! Every parked conversation has a deadline, so none depends on its owner's return.
 
@@ -15,7 +15,7 @@ use strowger_model::time::TimeMs;
 use crate::Engine;
 use crate::conversation::save::message_id;
 
-/// How long an agent may not have noticed a rejection.
+/// How long a bounce is assumed to be unseen by the agent.
 const BOUNCE_NOTICE_MS: u64 = 5_000;
 
 impl Engine {
@@ -87,7 +87,7 @@ impl Engine {
         }
     }
 
-    /// Puts a conversation back into its queue, reserved for its owner if they are at work.
+    /// Requeues a conversation, reserved for its owner if they are working.
     pub(crate) fn reopen_conversation(
         &mut self,
         rows: &dyn Rows,
@@ -108,7 +108,7 @@ impl Engine {
         } else if row.is_parked() || row.closed().is_some() {
             self.reopen_conversation(rows, row, Some(ReopenCause::Reply));
         } else if row.is_assigned() {
-            // The review ends the reservation unless the owner is at work.
+            // The review ends the reservation unless the owner is working.
             row.reopened = Some(ReopenCause::Reply);
             let until = self.state.meta.now.plus(self.conversation_settings(row).accept_ms);
             if let ConversationPhase::Waiting(visit) = &mut row.phase {
@@ -127,9 +127,9 @@ impl Engine {
         }
     }
 
-    /// Has a conversation reopened at the end of the command, if a person wrote the message that has failed.
+    /// Schedules a conversation to be reopened at the end of the command, if the failed message was an agent's reply.
     pub(crate) fn note_failed_message(&mut self, row: &ConversationRow, sender: &MessageSender) {
-        // A notification that an integration has sent is nobody's work.
+        // No agent is responsible for a notification sent by an integration.
         let is_worked = row.agent.is_some() || row.first_response_ms.is_some() || row.closed().is_none();
         let is_reply = matches!(sender, MessageSender::Agent(_)) && row.medium() != Medium::Fax;
         if is_reply && is_worked && self.has_level(3) {
@@ -154,7 +154,7 @@ impl Engine {
         }
     }
 
-    /// A rejection can arrive between an agent's Send and Close, which would then bury it.
+    /// Guards against a bounce that arrives between an agent's Send and Close, where closing would hide it.
     pub(crate) fn check_bounce_seen(&self, rows: &dyn Rows, row: &ConversationRow) -> Result<(), Rejection> {
         let (ConversationPhase::Active(accepted), Some(ReopenCause::Bounce)) = (&row.phase, row.reopened) else {
             return Ok(());
@@ -170,7 +170,8 @@ impl Engine {
         }
     }
 
-    /// A resent reply answers the customer, unless they have written since. So a bulk retry empties the queue again.
+    /// Treats a resent reply as answering the customer, unless they have written since. This lets a bulk retry drain
+    /// the queue.
     pub(crate) fn settle_bounce(&mut self, rows: &dyn Rows, row: &mut ConversationRow, seq: u32) {
         if row.reopened != Some(ReopenCause::Bounce) {
             return;
@@ -179,7 +180,7 @@ impl Engine {
             participants::recent(rows, row).find(|one| one.id.seq == seq || one.sender == MessageSender::Customer);
         if latest.is_some_and(|one| one.id.seq == seq) && (row.is_active() || self.park_conversation(row, None).is_ok())
         {
-            // A resent forward answers nobody.
+            // A resent forward is not a reply to the customer.
             let last = participants::recent(rows, row)
                 .find(|one| one.sender != MessageSender::Automatic && !one.content.envelope.is_side);
             if last.is_some_and(|one| one.sender != MessageSender::Customer) {

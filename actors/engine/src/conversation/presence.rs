@@ -1,4 +1,4 @@
-//! Chat presence as routing sees it: whose inbox is connected, and which visitors have gone.
+//! Chat presence for routing: which agents' inboxes are connected, and which visitors have disconnected.
 
 use strowger_model::command::Rejection;
 use strowger_model::conversation::{ConversationRow, Medium, Participant};
@@ -52,7 +52,8 @@ impl Engine {
         }
     }
 
-    /// An agent who works a chat while their inbox is connected has a client that reports presence.
+    /// Stops assuming presence: an agent who handles a chat while their inbox is connected has a client that reports
+    /// it.
     pub(crate) fn end_assumed_inbox(&mut self, key: &TenantKey<AgentId>) {
         let inbox = self.state.agents.get(key).map(|agent| &agent.inbox);
         if inbox.is_some_and(|inbox| inbox.is_assumed && inbox.is_connected)
@@ -65,7 +66,7 @@ impl Engine {
     fn set_inbox_connected(&mut self, key: &TenantKey<AgentId>, is_connected: bool) {
         if let Some(agent) = self.state.agents.get_mut(key) {
             agent.inbox.is_connected = is_connected;
-            // The review withdraws offers that nobody would see.
+            // The review withdraws offers that the agent would not see.
             self.state.batch.conversations.review.extend(agent.inbox.slots.keys());
         }
         self.update_agent_lanes(key);

@@ -14,11 +14,11 @@ use strowger_state::tables::conversations::{CLOSED_CONVERSATION, CONVERSATION};
 use crate::Engine;
 use crate::conversation::save::message_id;
 
-/// Messages and attachment chunks after which a command stops pruning.
+/// Budget of messages and attachment chunks pruned per command.
 const PRUNED_ROWS: u64 = 256;
 
 impl Engine {
-    /// Deletes a conversation with everything but its statistics and timeline entry.
+    /// Deletes a conversation and all its data except statistics and the timeline entry.
     pub(crate) fn delete_conversation(&mut self, rows: &mut dyn Rows, row: &ConversationRow) {
         let (id, key) = (row.id, row.id.0.to_be_bytes());
         for seq in 1..=row.messages {
@@ -98,7 +98,7 @@ impl Engine {
         }
     }
 
-    /// Deletes some expired conversations and abandoned uploads, and schedules the rest.
+    /// Deletes a batch of expired conversations and abandoned uploads, and schedules the next.
     pub(crate) fn prune_conversations(&mut self, rows: &mut dyn Rows) {
         let (now, chunk) = (self.state.meta.now, limits::CHUNK_BYTES as u64);
         let (mut pruned, mut after) = (0, None::<Vec<u8>>);
@@ -118,7 +118,7 @@ impl Engine {
                 self.delete_conversation(rows, &row);
                 pruned += 1 + u64::from(row.messages) + row.attachment_bytes / chunk;
             } else {
-                // The client's other conversations are younger.
+                // Skip the client's remaining conversations, which are newer.
                 after = Some(keys::expiry(&row, TimeMs(u64::MAX)));
             }
         }

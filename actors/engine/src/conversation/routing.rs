@@ -1,7 +1,7 @@
-//! The follow-up rules of conversations: timeouts, unavailable agents, and offers.
+//! Follow-up rules for conversations: timeouts, unavailable agents, and offers.
 //!
-//! They look only at what the command has changed. Whatever they leave undone becomes a deadline, so that a restarted
-//! node decides like the others.
+//! They examine only what the command changed. Any remaining work becomes a deadline, so that a restarted node makes
+//! the same decisions as its peers.
 
 use std::mem::take;
 
@@ -22,7 +22,7 @@ use strowger_state::acd::queues::priority_factors;
 use crate::Engine;
 use crate::acd::offer::OfferSubject;
 
-/// How often a conversation that has yielded to a waiting call is tried again.
+/// Retry interval for a conversation that has yielded to a waiting call.
 const YIELD_MS: u64 = 1_000;
 
 struct Match {
@@ -33,7 +33,7 @@ struct Match {
 }
 
 impl Engine {
-    /// Applies timeouts, and changes of agents and the site. True if a conversation was reviewed.
+    /// Applies timeouts, agent changes and site changes. Returns whether any conversation was reviewed.
     pub(crate) fn review_conversations(&mut self, rows: &mut dyn Rows) -> bool {
         self.reopen_bounced(rows);
         let ids = take(&mut self.state.batch.conversations.review);
@@ -136,7 +136,7 @@ impl Engine {
         }
     }
 
-    /// Withdraws the offer, and has the other agents asked before this one.
+    /// Withdraws the offer, and tries other agents before this one.
     pub(crate) fn skip_agent(&self, row: &mut ConversationRow, agent: AgentId) {
         if let ConversationPhase::Waiting(visit) = &mut row.phase {
             visit.offers.clear();
@@ -149,7 +149,7 @@ impl Engine {
         }
     }
 
-    /// Offers conversations to the agents whom no call has taken. True if agents may have changed.
+    /// Offers conversations to the agents left over after call assignment. Returns whether agents may have changed.
     pub(crate) fn route_conversations(&mut self, rows: &mut dyn Rows) -> bool {
         if self.state.conversation_index.lanes.is_empty() {
             return false;
@@ -170,7 +170,7 @@ impl Engine {
                 self.offer_conversation(rows, best);
                 offers += 1;
             }
-            // An offer makes no other match possible.
+            // An offer cannot enable another match, so discard the searches that it marked dirty.
             self.take_lane_searches(medium);
         }
         if yielded {
@@ -179,7 +179,7 @@ impl Engine {
         offers > 0
     }
 
-    /// Rounding merges the deadlines of many commands into one.
+    /// Schedules a routing pass. Rounding coalesces the deadlines of many commands into one.
     fn route_later(&mut self, within_ms: u64) {
         self.state
             .set_deadline(TimeMs((self.state.meta.now.0 / within_ms + 1) * within_ms), Deadline::ConversationRouting);
@@ -202,7 +202,7 @@ impl Engine {
         }
     }
 
-    /// The first conversation of a search that an agent can take.
+    /// The first conversation in a search that an agent can take.
     fn next_match(&self, medium: Medium, search: &AgentSearch, yielded: &mut bool) -> Option<Match> {
         let (lane, scan) = (self.state.conversation_index.lanes.get(&medium)?, self.pool_scan());
         let mut cursor = PoolCursor::Start;
@@ -210,7 +210,7 @@ impl Engine {
             let (precedence, seeker, next) = lane.next_caller(search, cursor, scan)?;
             let row = self.state.conversations.get(&InteractionId(seeker.0))?;
             let mut waits_for_call = false;
-            // Overlapping chats would otherwise keep an agent from a waiting call for ever.
+            // Otherwise overlapping chats could starve a waiting call indefinitely.
             let mut is_free = |agent: &&AgentId| {
                 let yields = row.is_blocking()
                     && self.state.dispatch.top_precedence_for(&(row.tenant.clone(), (*agent).clone()), scan)
@@ -254,7 +254,7 @@ impl Engine {
             (settings.accept_ms, settings.auto_accept)
         };
         if let ConversationPhase::Waiting(visit) = &mut row.phase {
-            // An assignment outlasts an offer that a call interrupts.
+            // An assignment survives an offer that a call interrupts.
             if row.reopened != Some(ReopenCause::Assigned) {
                 visit.meant_until = None;
             }
@@ -268,7 +268,7 @@ impl Engine {
         self.save_conversation(rows, row);
     }
 
-    /// The ACD's explanation, with the figures and exclusions of this channel.
+    /// The ACD's routing explanation, with this channel's statistics and exclusions.
     fn explain_match(&self, row: &ConversationRow, found: &Match) -> Option<RoutingExplanation> {
         let (visit, queue, pool) =
             (row.queue_entry()?, (row.tenant.clone(), row.queue.clone()), self.conversation_pool(row)?);
@@ -312,7 +312,7 @@ impl Engine {
         Some(why)
     }
 
-    /// The last rule: sends what other rules have queued, does housekeeping, and schedules unfinished routing.
+    /// The final rule: sends the messages that other rules queued, does housekeeping, and schedules unfinished routing.
     pub(crate) fn finish_conversations(&mut self, rows: &mut dyn Rows) {
         for (tenant, outbound) in take(&mut self.state.batch.conversations.outbound) {
             let account = outbound.account.clone();

@@ -1,4 +1,5 @@
-//! Stores a conversation, and keeps its agent's inbox, its deadline and the indexes in step. Also its events and counters.
+//! Stores a conversation, keeping its agent's inbox, its deadline and the indexes consistent. Also emits its events and
+//! updates its counters.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +29,7 @@ impl Engine {
     pub(crate) fn save_conversation(&mut self, rows: &mut dyn Rows, mut row: ConversationRow) {
         row.revision += 1;
         self.set_closed_baseline(&mut row);
-        // A deadline that moves later stays, and is renewed when it fires. So most messages write no timer.
+        // A postponed deadline is left in place and re-armed when it fires, so most messages write no timer.
         let pending = row.due.filter(|due| *due > self.state.meta.now);
         row.due = self.conversation_deadline(&row).map(|due| pending.map_or(due, |pending| pending.min(due)));
         self.replace_conversation(rows, row.id, Some(row));
@@ -193,7 +194,7 @@ impl Engine {
         self.writer(rows).delete(Table::ConversationMessage, &keys::message_key(id));
     }
 
-    /// Lets receipts and bounces find a message by the ids that its provider gave its parts.
+    /// Indexes a message by its provider-assigned part ids, for receipts and bounces.
     pub(super) fn put_part_aliases<'p>(
         &mut self,
         rows: &mut dyn Rows,
@@ -251,7 +252,7 @@ pub(super) fn message_id(conversation: InteractionId, seq: u32) -> MessageId {
     MessageId { conversation, seq }
 }
 
-/// A message without any delivery attempt. A queued one is due at once.
+/// Creates a message with no delivery attempts. A queued one is due immediately.
 pub(super) fn new_message(
     id: MessageId,
     at: TimeMs,

@@ -1,4 +1,4 @@
-//! The changes that SMS connectors propose, and the parts of concatenated texts.
+//! Changes proposed by SMS connectors, and reassembly of concatenated SMS.
 
 use std::collections::BTreeMap;
 
@@ -43,7 +43,7 @@ impl Engine {
         parts: Vec<String>,
     ) -> Result<(), Rejection> {
         let (row, message) = self.load_message(rows, account, id)?;
-        // A connector that has outlasted its lease still knows best.
+        // A connector's report is authoritative even after its lease has expired.
         let is_unfinished = message.due.is_some() || message.status == MessageStatus::Unknown;
         if !is_unfinished || parts.len() <= message.accepted.len() {
             return Ok(());
@@ -65,7 +65,7 @@ impl Engine {
         let (finished, open): (Vec<&SmsPartsRow>, Vec<&SmsPartsRow>) =
             related.partition(|row| row.state == Reassembly::Finished);
         let is_repeat = finished.iter().any(|row| row.parts.get(&number) == Some(&part));
-        // Other content under the same number is the next text with this reference.
+        // Different content under the same part number belongs to the next text that reuses this reference.
         let fitting = open.into_iter().rfind(|row| row.parts.get(&number).is_none_or(|known| *known == part));
         let mut row = match fitting.cloned() {
             Some(row) => row,

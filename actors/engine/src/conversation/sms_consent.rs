@@ -1,5 +1,5 @@
-//! STOP and START. A DNC entry lists the accounts that were sent a STOP for as long as it has no other reason, and only
-//! so long can START remove it.
+//! SMS STOP and START keywords. While STOP is a DNC entry's only reason, the entry lists the accounts that received
+//! one; only then can START remove it.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Which SMS may be sent to whom: the length limit, allowed destinations and the DNC list.
+//! Outbound SMS policy: the length limit, allowed destinations and the DNC list.
 
 use strowger_model::conversation::sms::{ANSWER_HEADER, OPT_OUT_HEADER};
 use strowger_model::conversation::{ConversationRow, Medium, MessageContent, MessageSender, read};
@@ -13,7 +13,7 @@ use crate::Engine;
 use crate::conversation::save::message_id;
 
 impl Engine {
-    /// Why an outbound SMS is not allowed. It is asked when the text is queued, and again when it is sent.
+    /// Why an outbound SMS is not allowed. Checked when the text is queued, and again when it is sent.
     pub(crate) fn sms_rejection(
         &self,
         rows: &dyn Rows,

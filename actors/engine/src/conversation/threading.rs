@@ -17,7 +17,8 @@ use crate::Engine;
 use crate::conversation::save::message_id;
 
 impl Engine {
-    /// The sender must be a participant, so replies to one newsletter stay apart.
+    /// Finds the conversation that `new` continues. The sender must be a participant, so that replies to one newsletter
+    /// stay separate.
     pub(crate) fn find_thread(
         &self,
         rows: &dyn Rows,
@@ -84,22 +85,22 @@ impl Engine {
         self.has_level(3) && new.account.medium() == Medium::Email
     }
 
-    /// The threading keys that will lead to an inbound message.
+    /// The threading aliases to register for an inbound message.
     pub(crate) fn thread_aliases(&self, rows: &dyn Rows, tenant: &TenantId, new: &InboundMessage) -> Vec<Vec<u8>> {
         let alias = |address: &str, key: &str| keys::alias(AliasKind::Thread, (tenant, &new.account, address), key);
         let is_free = |alias: &Vec<u8>| resolve_alias(rows, alias).is_none();
         let mut aliases: Vec<Vec<u8>> = new.thread.iter().map(|key| alias(&new.from.address, key)).collect();
         if self.has_participants(new) {
-            // Naming somebody in `Reply-To` must not take over their threads.
+            // A `Reply-To` header must not hijack that address's threads.
             aliases.retain(|alias| new.from.claimed.is_empty() || is_free(alias));
-            // Those in copy may answer this message before they have one of ours.
+            // Cc recipients may reply to this message before they receive one of ours.
             let has_copies = new.content.envelope.recipients().nth(1).is_some();
             aliases.extend(new.thread.first().filter(|_| has_copies).map(|id| alias("", id)).filter(is_free));
         }
         aliases
     }
 
-    /// Records who wrote an inbound e-mail, and whether the customer has it.
+    /// Records who wrote an inbound e-mail, and whether the customer is party to it.
     pub(crate) fn attribute_inbound(&self, (row, role): (&ConversationRow, SenderRole), new: &mut InboundMessage) {
         if !self.has_participants(new) {
             return;
@@ -132,7 +133,7 @@ impl Engine {
             return None;
         }
         let answer = SurveyAnswer::parse(content)?;
-        // After a reopening, the question stands until an agent writes to the customer again.
+        // After reopening, the survey stays open until an agent writes to the customer again.
         let ours = participants::recent(rows, row)
             .find(|one| one.sender != MessageSender::Customer && !one.content.envelope.is_side);
         (is_pending || ours?.sender == MessageSender::Automatic).then_some(answer)

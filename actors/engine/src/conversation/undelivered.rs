@@ -1,4 +1,4 @@
-//! E-mail that some recipients did not get: rejections, bounces and corrected addresses.
+//! Partially undelivered e-mail: rejections, bounces and corrected addresses.
 
 use strowger_model::command::Rejection;
 use strowger_model::conversation::keys::{self, AliasKind};

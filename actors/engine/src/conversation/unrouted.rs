@@ -82,7 +82,7 @@ impl Engine {
             },
         };
         self.bind_attachments(rows, &mut row, &new.content)?;
-        // The timeline is keyed by the start, which an older message moves.
+        // The timeline is keyed by start time, which an older message changes.
         self.remove_from_timeline(rows, &row);
         (row.started_at, row.updated_at) = (row.started_at.min(at), row.updated_at.max(at));
         row.phase = ConversationPhase::Closed(row.updated_at, reason);
@@ -103,7 +103,7 @@ impl Engine {
         Ok(id)
     }
 
-    /// Lets later mail find the thread, without taking a key from a live conversation.
+    /// Indexes the thread for later mail, without taking a key from a live conversation.
     fn index_history(&mut self, rows: &mut dyn Rows, tenant: &TenantId, new: &InboundMessage, id: MessageId) {
         let party = (tenant, &new.account, new.from.address.as_str());
         for key in &new.thread {

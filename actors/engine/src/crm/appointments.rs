@@ -65,7 +65,7 @@ impl Engine {
                 )?;
                 end_booking(&mut after, AppointmentState::Completed)?;
                 if let Some(visit) = visit_of(&after, now).filter(|_| after != before) {
-                    // It fails only if the customer is being removed, and has no timeline any more.
+                    // Fails only if the customer is being removed and no longer has a timeline.
                     let _ = self.record_on_site_visit(rows, tenant, visit);
                 }
             }
@@ -75,7 +75,7 @@ impl Engine {
         Ok(Reply::Case { id, version })
     }
 
-    /// Adds a booking to a case, in place of the one it has.
+    /// Adds a booking to a case, replacing any current one.
     fn book_appointment(&self, rows: &dyn Rows, case: &mut Case, slot: AppointmentSlot) -> Result<(), Rejection> {
         let (now, site) = (self.state.meta.now, self.site(&case.tenant));
         let spec = site
@@ -117,14 +117,14 @@ impl Engine {
         Ok(())
     }
 
-    /// Sends the reminder and records the no-show that have come due since `case.told_to`.
+    /// Sends the reminder and records the no-show if they have come due since `case.notified_until`.
     pub(super) fn run_appointment_timers(&mut self, rows: &mut dyn Rows, case: &Case) {
         let Some(booking) = case.booking() else {
             return;
         };
         let now = self.state.meta.now;
         let is_due = |at: Option<TimeMs>| at.is_some_and(|at| case.told_to < at && at <= now);
-        // After downtime, nobody is reminded of a past appointment.
+        // After downtime, do not send a reminder for a past appointment.
         if is_due(booking.remind_at) && now < booking.start {
             self.fire_case_trigger(case, CaseTrigger::AppointmentReminder);
             self.case_event("case.appointment_reminder", case, case.appointment_fields());
@@ -133,7 +133,7 @@ impl Engine {
         let is_doubtful = self.state.meta.clock.is_unconfirmed() || booking.no_show_at <= self.state.meta.restored_at;
         if is_due(booking.no_show_at) && !is_doubtful {
             let change = (case.id, AppointmentChange::NoShow);
-            // It cannot fail: the appointment is booked, and has started.
+            // Cannot fail: the appointment is booked and has started.
             let _ = self.change_appointment(rows, &case.tenant, change, WrittenBy::Exchange);
         }
     }

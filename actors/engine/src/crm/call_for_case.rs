@@ -1,7 +1,7 @@
-//! An agent calls the customer who waits for a case.
+//! Outbound calls from an agent to a case's customer.
 //!
-//! One commit begins the call and notes it on the case, so the case has each call about it, whichever node dies. The
-//! agent's phone rings first, while the screen shows the customer. When the two have talked, the promise to call is kept.
+//! One commit starts the call and links it to the case, so no node failure can lose the link. The agent's phone rings
+//! first, with a screen pop of the customer. A connected call fulfils the case's promised callback.
 
 use strowger_model::call::Caller;
 use strowger_model::command::{Dial, Rejection, Reply};
@@ -30,7 +30,7 @@ impl Engine {
             let what = format!("agent {agent} works at no extension, which is needed to call");
             Rejection::Conflict(what)
         })?;
-        // The key was pressed twice, or a request was sent again.
+        // Guards against a double click or a retried request.
         if self.has_other_call(&(tenant.clone(), extension.clone()), None) {
             return Err(Rejection::Conflict(format!("agent {agent} has a call")));
         }
@@ -57,7 +57,7 @@ impl Engine {
             self.event("call.customer", call, [("customer", customer)]);
         }
         if let Some((row, site)) = self.state.calls.get_mut(&call).zip(site) {
-            // Others may have the same number.
+            // Other customers may share the number.
             if let Some(customer) = &customer {
                 set_call_customer(row, &site, customer);
             }
@@ -68,14 +68,14 @@ impl Engine {
             row.case = Some(id);
         }
         let noted = CaseEdit { case: id, call: Some(call), ..CaseEdit::default() };
-        // The call has begun, so nothing is refused any more.
+        // The call has started, so a failure here must not reject the command.
         if let Ok(planned) = self.plan_case(rows, tenant, CaseChange::Edit(noted)) {
             self.store_case(rows, planned, self.written_by());
         }
         Ok(Reply::Call { call, leg })
     }
 
-    /// The number as a phone of the house dials it.
+    /// The dial string that an internal phone would use for `number`.
     fn way_outside(&self, tenant: &TenantId, number: E164) -> Result<String, Rejection> {
         let party = Caller { number: number.to_string(), e164: Some(number), ..Caller::default() };
         let way = self.callback_dial_string(tenant, &party);

@@ -1,7 +1,7 @@
-//! Runs case actions, each once.
+//! Runs each case action once.
 //!
-//! An internal action commits with its trigger. A remote or failed one gets a job row, and the commit that completes
-//! it deletes that row, so a repeated completion does nothing.
+//! An internal action commits with its trigger. A remote or failed one gets a job row, which the completing commit
+//! deletes, so a repeated completion is a no-op.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ const REPEAT: &str = "it has already run for this `once_per` value";
 impl Engine {
     /// Runs the triggered actions, and those that they trigger.
     pub(crate) fn run_case_actions(&mut self, rows: &mut dyn Rows) {
-        // Bounds the work of one command, whatever the site's rules are.
+        // Each action runs at most once per case, which bounds the work of one command whatever the site's rules are.
         let mut started = BTreeSet::new();
         while let Some((tenant, id, action)) = self.state.batch.case_actions.queue.pop_front() {
             if started.insert((id, action.name.clone()))
@@ -134,7 +134,7 @@ impl Engine {
         let mut after = before.clone();
         if let Some(run) = after.actions.iter_mut().rfind(|run| run.item() == item) {
             run.result = Some(result);
-            // A retry may have used a corrected value. A webhook is sent only with that of its trigger.
+            // A retry may have used a corrected value. A webhook is only ever sent with its trigger's value.
             if !matches!(action.effect, CaseEffect::Webhook(_)) {
                 run.once_key = once_key.filter(|_| is_done);
             }

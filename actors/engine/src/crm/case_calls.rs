@@ -1,8 +1,8 @@
-//! Calls that were promised for cases. If the kind of a case names a campaign, such a call is a task there, so that
-//! somebody makes it in time. Otherwise only the owner of the case is told of the time.
+//! Promised callbacks for cases. If the case kind names a campaign, the callback becomes a task there, so that it is
+//! made on time. Otherwise the case's owner is only notified when it is due.
 //!
-//! Case and task follow each other: another time, owner or customer of the case changes the task, and each call for
-//! the task is noted on the case, with the time of the next one.
+//! Case and task stay in sync: changing the case's callback time, owner or customer updates the task, and each call for
+//! the task is recorded on the case, with the time of the next one.
 
 use strowger_model::crm::case::{Case, CaseEffect, CaseOwner, CaseTrigger};
 use strowger_model::limits;
@@ -12,7 +12,7 @@ use strowger_model::ports::Rows;
 use crate::Engine;
 
 impl Engine {
-    /// The task for the call that was promised for a case; `None` if there is none, or the owner calls without one.
+    /// The task for a case's promised callback; `None` if there is no callback, or the owner makes it without a task.
     fn promised_call(&self, case: &Case) -> Option<NewTask> {
         let content = &case.content;
         let due = content.call_back.filter(|_| case.is_open())?;
@@ -33,7 +33,7 @@ impl Engine {
         })
     }
 
-    /// Brings the task of a case in line with the case, which is new or has changed.
+    /// Syncs a new or changed case's callback task.
     pub(crate) fn sync_case_task(&mut self, rows: &mut dyn Rows, before: Option<&Case>, after: &Case) {
         if let Some(before) = before {
             self.end_outdated_tasks(rows, before, after);
@@ -56,7 +56,7 @@ impl Engine {
             }
         }
         if let Some(new) = new {
-            // The customer may be among the opt-outs. Then the owner is told of the time all the same.
+            // This fails if the customer has opted out. The owner is still notified when the callback is due.
             let _ = self.add_task(rows, &after.tenant, new);
         }
     }
@@ -86,7 +86,7 @@ impl Engine {
         }
     }
 
-    /// True if another task stands for the next call that was promised for the case of this one.
+    /// Whether another open task covers the next promised callback of this task's case.
     pub(crate) fn has_other_case_task(&self, rows: &dyn Rows, task: &Task) -> bool {
         let Some(case) = task.case else {
             return false;
@@ -97,7 +97,7 @@ impl Engine {
         others.any(|other| other.state.is_open() && !self.is_action_task(other))
     }
 
-    /// True if an action added the task, which then has no bearing on a promised callback.
+    /// Whether a case action added the task, in which case it has no bearing on a promised callback.
     pub(crate) fn is_action_task(&self, task: &Task) -> bool {
         self.site(&task.tenant).is_some_and(|site| {
             let effect = CaseEffect::Task(task.campaign.clone());

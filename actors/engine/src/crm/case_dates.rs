@@ -1,8 +1,7 @@
-//! Cases that follow from something else: their dates come, their owners leave the site, outcomes open them, and the
-//! customer of a call becomes known.
+//! Indirect case changes: due dates, removed owners, outcomes that open a case, and callers identified as customers.
 //!
-//! All of it is noted first, and done at the end of the command, because cases are rows. Everything stands in rows and
-//! deadlines of the log, so that it goes on when the node that leads is lost.
+//! Cases are on-disk rows, so these changes are collected in the batch and applied at the end of the command. All state
+//! is in replicated rows and deadlines, so it survives the loss of the leader.
 
 use std::collections::BTreeSet;
 
@@ -30,7 +29,7 @@ impl Engine {
         self.state.batch.cases.introduced.push(introduced);
     }
 
-    /// Notes the owners that leave with another site.
+    /// Collects the case owners that a site change removes.
     pub(crate) fn reconcile_case_owners(&mut self, before: Option<&Site>, site: &Site) {
         let Some(before) = before else {
             return;
@@ -48,13 +47,13 @@ impl Engine {
         self.state.batch.cases.left.extend(left);
     }
 
-    /// Does what the command has left to be done about cases.
+    /// Applies the case changes that the command deferred.
     pub(crate) fn process_pending_cases(&mut self, rows: &mut dyn Rows) {
         let noted = std::mem::take(&mut self.state.batch.cases);
         for (tenant, case, since) in noted.called {
             self.customer_called(rows, &tenant, (case, since));
         }
-        // Before the outcomes, which open no second case of the same kind.
+        // Drafts go first, because an outcome does not open a second case of the same kind.
         for key in noted.drafts {
             self.finish_draft(rows, &key);
         }
@@ -93,15 +92,15 @@ impl Engine {
         }
     }
 
-    /// Writes a change that follows from another one. It is left out if it makes no sense any more.
+    /// Writes a derived change, or skips it if it is no longer valid.
     fn write_following(&mut self, rows: &mut dyn Rows, tenant: &TenantId, change: CaseChange, by: WrittenBy) {
         if let Ok(planned) = self.plan_case(rows, tenant, change) {
             self.write_case(rows, planned, by);
         }
     }
 
-    /// Opens a case for an outcome, unless the call has one of this kind already: outcomes may be chosen again. If the
-    /// customer has an open one of this kind, the call is added to that one.
+    /// Opens a case for an outcome, unless the call already has one of this kind, since an outcome can be selected
+    /// repeatedly. If the customer has an open case of this kind, the call is added to it instead.
     fn open_for_outcome(
         &mut self,
         rows: &mut dyn Rows,
@@ -114,7 +113,7 @@ impl Engine {
             return;
         }
         let by = match (self.written_by(), &agent) {
-            // The agent has dialled the code of the outcome.
+            // The agent dialled the outcome's feature code.
             (WrittenBy::Exchange, Some(agent)) => WrittenBy::Token(agent.to_string()),
             (by, _) => by,
         };
@@ -130,8 +129,8 @@ impl Engine {
         self.write_following(rows, tenant, CaseChange::Open(new), by);
     }
 
-    /// The newest open case of a kind that the other party of a call has with the same client company. Somebody who is
-    /// no customer is known by a proven number.
+    /// The remote party's newest open case of this kind for the same client. A non-customer is identified by a verified
+    /// number.
     fn open_case_of_party(&self, rows: &dyn Rows, tenant: &TenantId, call: CallId, kind: &KindName) -> Option<Case> {
         let facts = self.case_call_context(rows, tenant, call).ok()?;
         let customer = facts.customer.and_then(|id| read_customer(rows, tenant, &id));
@@ -146,7 +145,7 @@ impl Engine {
         found.into_iter().max_by_key(|case| case.id)
     }
 
-    /// Gives the open cases of an owner who has left to others, in portions.
+    /// Reassigns a removed owner's open cases, in batches.
     fn owner_left(&mut self, rows: &mut dyn Rows, tenant: &TenantId, owner: CaseOwner) {
         let site = self.site(tenant).cloned();
         let Some(site) = site.filter(|site| !site.has_owner(&owner)) else {
@@ -180,7 +179,7 @@ impl Engine {
         }
     }
 
-    /// Tells the owner of a case of the dates that have come since the last time.
+    /// Emits events and triggers for the case dates that have come due since the last check.
     fn tell_dates(&mut self, rows: &mut dyn Rows, before: &Case) {
         let now = self.state.meta.now;
         let has_come = |date: Option<TimeMs>| date.is_some_and(|date| before.told_to < date && date <= now);
@@ -203,7 +202,7 @@ impl Engine {
         }
     }
 
-    /// The score that a customer has in queues because of open cases: the highest that a kind of them gives.
+    /// A customer's queue priority from open cases: the highest among their case kinds.
     pub(crate) fn case_priority(
         &self,
         rows: &(impl RowsRead + ?Sized),
@@ -222,8 +221,8 @@ impl Engine {
         scores.max().unwrap_or(0)
     }
 
-    /// An agent has talked with the customer in a call for a case. A promise to call that is older than the talk is
-    /// kept now; a later one was made in it.
+    /// Clears a case's promised callback after an agent has spoken to the customer, unless a future callback was
+    /// promised during that call.
     fn customer_called(&mut self, rows: &mut dyn Rows, tenant: &TenantId, (id, since): (CaseId, TimeMs)) {
         let case = read_case(rows, tenant, id);
         let is_kept = case.is_some_and(|case| {
@@ -237,7 +236,7 @@ impl Engine {
     }
 }
 
-/// Cases that were opened for the numbers of a customer when nobody knew yet whose they are.
+/// Cases opened for a customer's numbers before the customer was identified.
 fn cases_of_numbers(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, id: &CustomerId) -> Vec<Case> {
     let Some(customer) = read_customer(rows, tenant, id) else {
         return Vec::new();

@@ -20,8 +20,8 @@ use crate::Engine;
 const NO_ADDRESS: &str = "the customer has no address on this channel";
 const OPTED_OUT: &str = "the recipient is on the DNC list";
 
-/// The main mobile ranges of common numbering plans, according to libphonenumber 9.0.46. They only rank a
-/// customer's numbers, but that is a decision: a change needs a new feature level.
+/// The main mobile ranges of common numbering plans, according to libphonenumber 9.0.46. They only rank a customer's
+/// numbers, but that affects replicated decisions, so a change needs a new feature level.
 const MOBILE_PREFIXES: &str = "+316 +3245 +3246 +3247 +3248 +3249 +336 +337 +346 +3471 +3472 +3473 +3474 \
     +3478 +3519 +35382 +35383 +35385 +35386 +35387 +35388 +35389 +393 +4168 +4169 +4172 +4173 +4175 +4176 +4177 \
     +4178 +4179 +43650 +43651 +43652 +43653 +43655 +43657 +43659 +43660 +43661 +43663 +43664 +43665 +43666 \
@@ -29,7 +29,7 @@ const MOBILE_PREFIXES: &str = "+316 +3245 +3246 +3247 +3248 +3249 +336 +337 +346
     +4676 +4678 +4679 +4915 +49160 +49162 +49163 +4917 +614 +8160 +8170 +8180 +8190 +8210 +8613 +8614 +8615 \
     +8616 +8617 +8618 +8619 +905";
 
-/// The first mobile among the case's and its customer's numbers, or else the first of them.
+/// The first mobile number of the case or its customer, falling back to the first number.
 fn sms_number(rows: &dyn Rows, case: &Case) -> Option<E164> {
     let customer = case.content.customer.as_ref().and_then(|id| read_customer(rows, &case.tenant, id));
     let known = customer.into_iter().flat_map(|one| one.profile.numbers);
@@ -48,7 +48,7 @@ fn announces_booking(site: &Site, case: &Case, action: &CaseAction) -> bool {
 }
 
 impl Engine {
-    /// `fields` come from a remote action's response. After an error, the action has had no effect.
+    /// Applies an action's effect. `fields` come from a remote action's response. On error, nothing has changed.
     pub(crate) fn apply_case_effect(
         &mut self,
         rows: &mut dyn Rows,

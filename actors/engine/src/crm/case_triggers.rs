@@ -1,4 +1,4 @@
-//! Collects the case actions that a command triggers. Only a site of feature level 3 has any.
+//! Collects the case actions that a command triggers. They require feature level 3.
 
 use strowger_model::crm::case::{Case, CaseAction, CaseState, CaseTrigger};
 

@@ -1,8 +1,8 @@
-//! Cases: opening, changing and removing them.
+//! Opening, editing and deleting cases.
 //!
-//! A change is planned first, and only then written: so it can be a part of a command that does everything or
-//! nothing. Invariants: each case has the rows that [`index_rows`] names, and the sum of its kind counts it; a
-//! deadline stands at the first date of each kind.
+//! A change is planned first and then written, so that it can be part of an all-or-nothing command. Invariants: each
+//! case has the index rows given by [`index_rows`] and is counted in its kind's summary; each kind has a deadline at
+//! its earliest date.
 
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::case::{
@@ -27,15 +27,15 @@ use strowger_model::time::TimeMs;
 use crate::Engine;
 use crate::desktop::outcomes::check_text;
 
-/// A case as it will be, with the one that it replaces. Nothing refuses it any more.
+/// A validated case, with the version that it replaces. Writing it cannot fail.
 pub(crate) struct PlannedCase {
     pub(super) before: Option<Case>,
     pub(super) after: Case,
 }
 
 impl PlannedCase {
-    /// Makes one note of the new one and one that it goes on with: notes are saved while they are typed, and sent again
-    /// if no answer comes. The other one was written since this time, by the same writer or by this agent.
+    /// Merges the new note into an earlier one that it continues, since notes are autosaved while typing and resent on
+    /// timeout. The earlier note must have been written at or after `since`, by the same author or by `agent`.
     pub(crate) fn merge_note(&mut self, since: TimeMs, agent: Option<&AgentId>) {
         let known = self.before.as_ref().map_or(0, |before| before.notes.len());
         if self.after.notes.len() <= known {
@@ -58,14 +58,14 @@ impl PlannedCase {
     }
 }
 
-/// The facts of a call that its cases take over, or the lead that an agent writes down.
+/// The call details inherited by its cases, or by a lead that an agent enters.
 #[derive(Default)]
 pub(crate) struct CaseCallContext {
     pub(crate) customer: Option<CustomerId>,
     pub(crate) number: Option<E164>,
     pub(crate) client: Option<ClientName>,
     pub(crate) queue: Option<QueueName>,
-    /// The caller has proved the number, or was called there.
+    /// The number is authenticated, or we dialled it.
     pub(crate) is_proven: bool,
 }
 
@@ -121,7 +121,7 @@ impl Engine {
         Ok(Reply::Done)
     }
 
-    /// The customer for whom a case is may belong to other segments now.
+    /// Marks a case's customer for re-segmentation.
     pub(crate) fn mark_case_customer_dirty(&mut self, case: &Case) {
         if let Some(customer) = &case.content.customer {
             self.mark_customer_dirty(&case.tenant, customer);
@@ -139,7 +139,7 @@ impl Engine {
         self.case_event("case.deleted", case, []);
     }
 
-    /// Removes cases of a customer with their history, in portions. True if some may be left.
+    /// Removes a batch of a customer's cases with their history. Returns true if more may remain.
     pub(crate) fn remove_cases_of(&mut self, rows: &mut dyn Rows, tenant: &TenantId, customer: &CustomerId) -> bool {
         let search = first_cases(CaseList::Customer(customer.clone()), limits::RECORDS_REMOVED);
         let found = find_cases(rows, tenant, &search, |_| true);
@@ -149,7 +149,7 @@ impl Engine {
         found.next.is_some()
     }
 
-    /// Checks a change, and works out the case that it makes.
+    /// Validates a change, and computes the resulting case.
     pub(crate) fn plan_case(
         &self,
         rows: &dyn Rows,
@@ -177,7 +177,7 @@ impl Engine {
         };
         let customer = match &new.customer {
             Some(id) => Some(known_customer(rows, tenant, id)?),
-            // This one may have been removed since.
+            // The call's customer may have been deleted since.
             None => of_call.customer.and_then(|id| read_customer(rows, tenant, &id)),
         };
         let of_customer = customer.as_ref().and_then(|one| one.profile.client.clone());
@@ -185,7 +185,7 @@ impl Engine {
         if let Some(client) = new.client.as_ref().filter(unknown) {
             return Err(Rejection::NotFound(format!("client {client}")));
         }
-        // That of the call or customer may have left the site since. The case is not lost with it.
+        // The call's or customer's client may have been removed from the site since; the case is still created.
         let client = new.client.or(of_call.client).or(of_customer);
         let owner = match new.owner {
             Some(owner) => Some(known_owner(site, owner)?),
@@ -245,7 +245,7 @@ impl Engine {
         Ok(PlannedCase { before: None, after: case })
     }
 
-    /// Gives an imported case its step, state and dates.
+    /// Restores an imported case's step, state and dates.
     fn restore_progress(
         &self,
         case: &mut Case,
@@ -276,14 +276,15 @@ impl Engine {
         if edit.expected.is_some_and(|expected| expected != version) {
             return Err(Rejection::Conflict(format!("{id} is at version {version}")));
         }
-        // A kind that has left the site has no rules any more.
+        // A kind that was removed from the site has no rules.
         let unknown = CaseSpec::default();
         let spec = site.case_kind(&before.content.kind).unwrap_or(&unknown);
         let mut case = before.clone();
         if let Some(state) = edit.state {
             self.turn(&mut case, (site, spec), state);
         }
-        // The customer may have been called just before the case is closed.
+        // Clearing the callback is allowed on a closed case: the customer may have been called just before it was
+        // closed.
         let calls_back = edit.call_back.is_some_and(|time| time > TimeMs(0));
         let has_dates = edit.due.is_some() || calls_back || edit.step.is_some();
         if has_dates && !case.is_open() {
@@ -339,7 +340,8 @@ impl Engine {
         Ok(PlannedCase { before: Some(before), after: case })
     }
 
-    /// The first owner of a call's case, skipping an agent or queue that serves only other clients and cannot see it.
+    /// The initial owner of a call's case, skipping an agent or queue that serves only other clients and so cannot see
+    /// it.
     fn owner_within_client(
         &self,
         rows: &dyn Rows,
@@ -360,8 +362,8 @@ impl Engine {
         initial_owner(site, spec, agent, queue)
     }
 
-    /// Gives a case another state. One that is opened again has dates as a new one, unless its own are still to
-    /// come, and another owner if its own has left the site.
+    /// Changes a case's state. Reopening recomputes its dates unless they are still in the future, and reassigns it if
+    /// its owner was removed from the site.
     fn turn(&self, case: &mut Case, (site, spec): (&Site, &CaseSpec), state: CaseState) {
         let (now, was_open) = (self.state.meta.now, case.is_open());
         case.content.state = state;
@@ -390,7 +392,7 @@ impl Engine {
         }
     }
 
-    /// When a term of a kind of case is over that begins now.
+    /// The deadline of an SLA term that starts now, in the case kind's business hours.
     fn term_end(&self, site: &Site, spec: &CaseSpec, term: Option<SlaDuration>) -> Option<TimeMs> {
         let now = self.state.meta.now;
         let key = |hours: &HoursName| (site.tenant.clone(), hours.clone());
@@ -420,7 +422,8 @@ impl Engine {
         id: CallId,
     ) -> Result<CaseCallContext, Rejection> {
         self.check_call_exists(rows, tenant, id)?;
-        // The record has the number as the trunk wrote it. An agent who talked there has it with the country code.
+        // The CDR has the number as the trunk sent it. The last call of an agent who handled it has the number in
+        // E.164.
         let agents = self.state.agents.iter().filter(|(key, _)| key.0 == *tenant);
         let mut talks = agents.filter_map(|(_, agent)| agent.workplace.last.as_ref());
         let last = talks.find(|last| last.call == id);
@@ -441,7 +444,7 @@ impl Engine {
         let record = record.ok_or_else(|| Rejection::NotFound(id.to_string()))?;
         let customer = record.customer;
         Ok(CaseCallContext {
-            // The record may still name somebody who was merged since.
+            // The CDR may reference a customer who has since been merged.
             customer: customer.map(|id| canonical_id(rows, tenant, id)),
             number,
             client: record.client,
@@ -450,7 +453,7 @@ impl Engine {
         })
     }
 
-    /// Writes a case that was planned, and what follows for the calls that were promised. Returns its id and version.
+    /// Writes a planned case and syncs its callback task. Returns its id and version.
     pub(crate) fn write_case(&mut self, rows: &mut dyn Rows, planned: PlannedCase, by: WrittenBy) -> (CaseId, u64) {
         let before = planned.before.clone();
         let after = self.store_case(rows, planned, by);
@@ -458,7 +461,7 @@ impl Engine {
         (after.id, after.version)
     }
 
-    /// Writes a case that was planned, and nothing else. Returns it as it is now.
+    /// Writes a planned case without syncing its task, and returns it.
     pub(crate) fn store_case(
         &mut self,
         rows: &mut dyn Rows,
@@ -491,7 +494,7 @@ impl Engine {
         after
     }
 
-    /// Gives a case to another customer, whatever else its kind wants now.
+    /// Moves a case to another customer, bypassing its kind's validation.
     pub(crate) fn move_case_to_customer(
         &mut self,
         rows: &mut dyn Rows,
@@ -504,7 +507,7 @@ impl Engine {
         self.store_case(rows, PlannedCase { before, after }, by);
     }
 
-    /// Writes an event for each thing that has changed.
+    /// Emits an event for each change.
     fn tell_changes(&mut self, before: &Case, after: &Case) {
         let (old, new) = (&before.content, &after.content);
         self.fire_case_changes(Some(before), after);
@@ -569,7 +572,7 @@ impl Engine {
         self.event(kind, case.id, fields.into_iter().chain(more));
     }
 
-    /// Writes a case in the place of another one, with the rows that lead to it, and counts it.
+    /// Replaces a case, and updates its index rows and its kind's summary.
     pub(crate) fn replace_case(&mut self, rows: &mut dyn Rows, before: Option<&Case>, after: Option<&Case>) {
         let Some(one) = after.or(before) else {
             return;
@@ -586,7 +589,7 @@ impl Engine {
         self.count_case(rows, one, (before, after));
     }
 
-    /// Brings the sum of a kind in line with a case that has changed, and sets the deadline for the next date.
+    /// Updates a kind's summary after a case has changed, and sets the deadline for its next date.
     fn count_case(&mut self, rows: &dyn Rows, one: &Case, (before, after): (Option<&Case>, Option<&Case>)) {
         let (tenant, kind) = (&one.tenant, &one.content.kind);
         let key = (tenant.clone(), kind.clone());
@@ -613,8 +616,8 @@ impl Engine {
         }
     }
 
-    /// Notes the last call for a task on its case, and when the next one follows. A customer who was not reached still
-    /// waits for the call.
+    /// Records a task's last attempt on its case, with the time of the next one. The callback stays pending if the
+    /// customer was not reached.
     pub(crate) fn record_case_attempt(&mut self, rows: &mut dyn Rows, task: &Task) {
         let last = task.attempts.last().filter(|_| task.call().is_none());
         let Some((case, last)) = task.case.zip(last) else {
@@ -635,7 +638,7 @@ impl Engine {
     }
 }
 
-/// The owner of a new case: as its kind says, or else the agent who took it, or else the queue of its call.
+/// The owner of a new case: the kind's configured owner, else the agent who opened it, else its call's queue.
 pub(crate) fn initial_owner(
     site: &Site,
     spec: &CaseSpec,
@@ -661,7 +664,7 @@ fn known_owner(site: &Site, owner: CaseOwner) -> Result<CaseOwner, Rejection> {
 }
 
 fn known_customer(rows: &dyn Rows, tenant: &TenantId, id: &CustomerId) -> Result<Customer, Rejection> {
-    // A screen or a file may still have the id of somebody who was merged.
+    // A client or import file may still use the id of a merged customer.
     let customer = read_customer(rows, tenant, &canonical_id(rows, tenant, id.clone()));
     customer.ok_or_else(|| Rejection::NotFound(format!("customer {id}")))
 }
@@ -688,8 +691,8 @@ fn remind(case: &mut Case, spec: &CaseSpec, now: TimeMs) {
     case.remind_at = remind.filter(|at| *at > now);
 }
 
-/// A search for the first cases of a list. Its scan is unlimited: an index row that leads nowhere would otherwise be
-/// found again and again.
+/// A search for the first cases of a list. The scan is unlimited: otherwise dangling index rows would be hit again on
+/// every search.
 pub(crate) fn first_cases(list: CaseList, most: usize) -> CaseSearch {
     CaseSearch { lists: vec![list], most, look_at: usize::MAX, ..CaseSearch::default() }
 }

@@ -1,4 +1,4 @@
-//! Commands about customers and what belongs to them: each is handed to the rule that carries it out.
+//! Dispatches CRM commands to their handlers.
 
 use strowger_model::command::{CrmChange, Rejection, Reply, TaskChange, TaskReply};
 use strowger_model::ids::TenantId;

@@ -1,6 +1,6 @@
-//! Values of customers that agents have confirmed.
+//! Customer fields confirmed by agents.
 //!
-//! All that an agent or a supervisor writes down counts as confirmed; texts from files and programs do not.
+//! Any value entered by an agent or supervisor counts as confirmed; values from imports and API clients do not.
 
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::confirm::updated_confirmations;
@@ -15,7 +15,7 @@ use strowger_model::security::access::Role;
 use crate::Engine;
 
 impl Engine {
-    /// The confirmations of a customer whose profile is written now. `known` is the customer before.
+    /// The field confirmations for a profile being written. `existing` is the customer before the write.
     pub(crate) fn field_confirmations(
         &self,
         tenant: &TenantId,

@@ -1,11 +1,10 @@
-//! Callers whose customers stay in a company's own system: when that is asked who calls, and what becomes of the
-//! answer.
+//! Screen pop lookups in an external CRM: when to query it, and how to apply the response.
 //!
-//! The owner of a call asks, and the caller hears ringing, music or a greeting meanwhile. If nobody is known here
-//! by the number, a queue offers the call to no agent for a moment, so that tier and owner count from the first
-//! ring. After that, the answer counts as soon as it comes.
+//! The call's owner makes the request while the caller hears ringback, music or a greeting. If the number matches no
+//! local customer, the queue briefly holds the call back from agents, so that tier and owner apply from the first ring.
+//! A later response is applied when it arrives.
 //!
-//! Invariant: a call is never held back for longer than the site says, whatever the system does.
+//! Invariant: a call is never held longer than the configured wait, whatever the external CRM does.
 
 use strowger_model::call::data::failed_verification;
 use strowger_model::command::{Rejection, Reply};
@@ -25,8 +24,7 @@ use crate::Engine;
 use crate::crm::customers::set_call_customer;
 
 impl Engine {
-    /// Looks at the calls that have arrived with the last command, or have come to a queue: a company's own
-    /// system may have to be asked who calls.
+    /// Starts external CRM lookups, where needed, for the calls that arrived or entered a queue in this command.
     pub(crate) fn request_screen_pops(&mut self, rows: &dyn Rows) {
         for (id, called) in std::mem::take(&mut self.state.batch.own_crm.callers) {
             self.ask_card(rows, id, called);
@@ -38,7 +36,7 @@ impl Engine {
         let Some(call) = self.state.calls.get(&id) else {
             return;
         };
-        // Somebody who hides the number does not want to be looked up. A caller who awaits the ACK is, in the queue.
+        // Anonymous callers are not looked up. A caller awaiting the ACK is looked up on entering the queue.
         let is_open = call.from.is_authenticated() && !call.from.hidden && call.emergency.is_none();
         let is_open = is_open && call.leg_awaiting_ack().is_none();
         let is_open = is_open && !call.data.is_identified && !failed_verification(&call.data.variables);
@@ -51,7 +49,7 @@ impl Engine {
         let Some((name, spec)) = crm.filter(|(_, spec)| spec.card.is_some()) else {
             return;
         };
-        // In another queue the call may belong to another company.
+        // Another queue may use another client's CRM, so only skip a lookup in the same one.
         if call.card.as_ref().is_some_and(|card| card.from == *name) {
             return;
         }
@@ -75,7 +73,7 @@ impl Engine {
         if !is_new {
             self.state.batch.wakes.push(Wake::Card(id));
         }
-        // The number may belong to a customer of another company as well.
+        // The number may also belong to another client's customer.
         if let Some(last) = last.filter(|_| !is_met) {
             self.customer_identified(rows, id, &site, &last);
         }
@@ -117,8 +115,8 @@ impl Engine {
         Ok(Reply::Customer { id: customer.profile.id, version: customer.version })
     }
 
-    /// Keeps a customer as a company's own system has it. What that does not know stays as it is here. `None` if
-    /// the customer cannot be kept.
+    /// Stores a customer from the external CRM, preserving the fields that it does not provide. `None` if the customer
+    /// cannot be stored.
     fn store_card(
         &mut self,
         rows: &mut dyn Rows,
@@ -137,7 +135,7 @@ impl Engine {
             None => card.profile,
         };
         if !profile.numbers.contains(&number) && profile.numbers.len() < limits::CUSTOMER_NUMBERS {
-            // Otherwise nobody would be found by it the next time.
+            // Otherwise the next call from this number would not match.
             profile.numbers.push(number);
         }
         if known.is_none()
@@ -146,7 +144,7 @@ impl Engine {
             return read_customer(rows, tenant, &merged.into);
         }
         if id.as_str().is_empty() || profile.check().is_err() {
-            // Together with what people have written here, it may be too much.
+            // Combined with local edits, the profile may exceed the limits.
             return known;
         }
         let is_new = known.is_none();
@@ -164,8 +162,8 @@ impl Engine {
         Some(customer)
     }
 
-    /// It is known now which customer a call is with. Tier, open cases and owner count from now on, if the caller
-    /// still waits and nobody has given another priority or agent by hand.
+    /// Attaches an identified customer to a call. Tier, open cases and owner take effect if the caller is still waiting
+    /// and the priority or preferred agent was not set manually.
     pub(crate) fn customer_identified(&mut self, rows: &dyn Rows, id: CallId, site: &Site, customer: &Customer) {
         let (tenant, own) = (&site.tenant, &customer.profile.id);
         let of_cases = self.case_priority(rows, tenant, own);
@@ -186,7 +184,7 @@ impl Engine {
         if prefers && preferred != before.1 {
             if let Some(visit) = self.queue_entry_mut(id) {
                 visit.preferred.clone_from(&preferred);
-                // The caller was kept for the other agent, and the new one may not be at work.
+                // The reservation was for the previous agent, and the new one may not be working.
                 visit.meant_until = None;
             }
             if let Some(agent) = &preferred {

@@ -1,7 +1,7 @@
-//! Contacts: the timeline of a customer has each call with the customer, and what was left or promised in it.
+//! Customer contacts: the timeline lists each call with the customer, and any voicemail or promise from it.
 //!
-//! Invariant: a call with a known customer has one contact, written with its record. Somebody who becomes a customer
-//! after the call gets it then.
+//! Invariant: a call with a known customer has one contact, written with its CDR. If the customer is identified after
+//! the call, it is written then.
 
 use strowger_model::call::cdr::{CdrRow, read_cdr};
 use strowger_model::crm::customer::read_customer;
@@ -13,8 +13,8 @@ use strowger_model::ports::{Rows, Table};
 use crate::Engine;
 
 impl Engine {
-    /// Puts the calls that ended with this command on the timelines of their customers:
-    /// record, contact and figures are of one commit.
+    /// Adds the calls that ended in this command to their customers' timelines, so that CDR, contact and statistics
+    /// commit together.
     pub(crate) fn record_contacts(&mut self, rows: &mut dyn Rows) {
         while let Some(cdr) = self.state.batch.cdrs.get(self.state.batch.recorded) {
             self.state.batch.recorded += 1;
@@ -37,7 +37,7 @@ impl Engine {
         if let Some(message) = self.voicemail_of_call(cdr) {
             contact.set_voicemail(message);
         }
-        // The customer was removed while the call was live, so there is no timeline to put it on.
+        // The customer was deleted during the call, so there is no timeline.
         let Some(mut customer) = read_customer(rows, &contact.tenant, &contact.customer) else {
             return;
         };
@@ -60,7 +60,7 @@ impl Engine {
         self.event("customer.contact", who, fields);
     }
 
-    /// It is known now who the other party of a call was that is over: record and timeline say so as well.
+    /// Links an ended call to a customer, updating its CDR and the timeline.
     pub(crate) fn link_cdr_to_customer(&mut self, rows: &mut dyn Rows, call: CallId, customer: &CustomerId) {
         let mut new = self.state.batch.cdrs.iter_mut();
         let record = match new.find(|cdr| cdr.call == call) {

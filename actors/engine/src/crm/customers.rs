@@ -1,8 +1,7 @@
-//! Customers: recognising them when they call, their contacts, changes and imports. Imports may also bring records
-//! and past contacts.
+//! Customers: caller matching, contacts, edits and imports. Imports may also contain records and historical contacts.
 //!
-//! Rows of customers are read and written at once, not at the end of the entry: what an
-//! earlier command of the same entry wrote is seen by the next.
+//! Customer rows are read and written immediately, not at the end of the log entry, so each command sees the writes of
+//! earlier commands in the same entry.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,9 +28,9 @@ use crate::crm::segmentation::{SegmentationInputs, Segmenter};
 
 pub(crate) struct CustomerMatch {
     customer: Customer,
-    /// Others who have the same number.
+    /// Other customers with the same number.
     others: Vec<CustomerId>,
-    /// The score that open cases give the customer.
+    /// The queue priority from the customer's open cases.
     priority: i64,
 }
 
@@ -42,11 +41,10 @@ pub(crate) enum UpsertResult {
 }
 
 impl Engine {
-    /// Finds the customer a call is with: of several who share the number, the customer of the client company
-    /// that is called, then one of no client company, but never one of another. Among these it is the one most
-    /// recently in contact, else the first by id. A number that the caller has not proved finds nobody, because
-    /// priority and preferred agent are for the real customer only. An extension that calls nobody outside is known
-    /// by its own numbers.
+    /// Matches a new call to a customer. Among customers who share the number, those of the called client rank first,
+    /// then those with no client; customers of other clients never match. Ties go to the most recently contacted, then
+    /// the lowest id. An unverified number matches no one, because priority and preferred agent are only for the real
+    /// customer. An internal call from an extension is matched by that extension's external numbers.
     pub(crate) fn match_customer(&self, rows: &dyn Rows, arrived: &CallArrived) -> Option<CustomerMatch> {
         if !arrived.from.is_authenticated() || failed_verification(&arrived.data) {
             return None;
@@ -60,7 +58,7 @@ impl Engine {
             found.retain(|one| one.is_visible_to(client));
             (!found.is_empty()).then_some(found)
         })?;
-        // Stable: those never in contact stay in the order of their ids.
+        // The sort is stable, so customers who were never contacted stay in id order.
         found.sort_by_key(|one| {
             let is_general = client.is_some() && one.profile.client.is_none();
             (is_general, std::cmp::Reverse(one.last_contact_at))
@@ -72,8 +70,7 @@ impl Engine {
         Some(CustomerMatch { customer, others, priority })
     }
 
-    /// The client company for which a new call is: that of the dialled number or of the queue to which it leads,
-    /// or else that of the extension that calls.
+    /// The client of a new call: that of the dialled number or its queue, or else that of the calling extension.
     fn client_meant(&self, arrived: &CallArrived) -> Option<&ClientName> {
         let site = self.site(&arrived.tenant)?;
         let caller = arrived.from.extension.as_ref();
@@ -86,7 +83,7 @@ impl Engine {
         set_call_customer(call, site, &party.customer);
         call.priority += party.priority;
         if party.others.is_empty() {
-            // Somebody may have called before being a customer.
+            // Cases may have been opened for this caller before they became a customer.
             self.link_cases_to_customer(&call.tenant, call.id, &party.customer.profile.id);
         }
         let others: Vec<&str> = party.others.iter().map(CustomerId::as_str).collect();
@@ -144,8 +141,8 @@ impl Engine {
         Ok(Reply::Customer { id, version })
     }
 
-    /// Removes those who were merged into a customer, the timeline, and then records, cases and tasks in portions, and
-    /// with the last one the customer.
+    /// Deletes a customer in batches: first the customers merged into it, then the timeline, records, cases and tasks,
+    /// and finally the customer row.
     pub(crate) fn delete_customer(
         &mut self,
         rows: &mut dyn Rows,
@@ -176,7 +173,7 @@ impl Engine {
         Ok(Reply::Done)
     }
 
-    /// Removes a customer to whom nothing belongs any more, with the history and the index rows.
+    /// Removes a customer who has no dependent rows left, with their history and index rows.
     pub(crate) fn remove_customer_row(&mut self, rows: &mut dyn Rows, tenant: &TenantId, known: &Customer) {
         let id = &known.profile.id;
         self.delete_versions(rows, tenant, &HistorySubject::Customer(id.clone()));
@@ -228,7 +225,7 @@ impl Engine {
         call: CallId,
         id: Option<CustomerId>,
     ) -> Result<Reply, Rejection> {
-        // The screen on which somebody was chosen may be older than a merge.
+        // The client may have selected the customer before a merge.
         let id = id.map(|id| canonical_id(rows, tenant, id));
         let site = self.site(tenant).cloned();
         let row = self.state.calls.get(&call);
@@ -244,8 +241,7 @@ impl Engine {
             None => None,
         };
         if let Some(row) = self.state.calls.get_mut(&call) {
-            // A waiting caller keeps the priority of the arrival: the change is only for the
-            // record.
+            // A waiting caller keeps the priority from arrival: the change only affects the CDR.
             let rank = (row.priority, row.preferred.clone(), row.tier.clone());
             let offer = (row.summary.strategy.take(), row.summary.answer.take());
             let is_same = row.customer.take() == id;
@@ -254,7 +250,7 @@ impl Engine {
             }
             (row.priority, row.preferred, row.tier) = rank;
             if is_same && offer.1.is_some() {
-                // The same customer was chosen again: the answer stays.
+                // The same customer was selected again, so keep their response to the offer.
                 (row.summary.strategy, row.summary.answer) = offer;
             }
         }
@@ -297,7 +293,7 @@ impl Engine {
         };
         let end = batch.offset.saturating_add(batch.count);
         if end <= progress.next && (batch.count > 0 || progress.ended_at.is_some()) {
-            // The batch came again: it was taken in already.
+            // A duplicate of a batch that was already imported.
             return Ok(progress);
         }
         if batch.offset != progress.next {
@@ -326,8 +322,8 @@ impl Engine {
         Ok(progress)
     }
 
-    /// Writes the rows of an import, and counts what became of them. The rules by which customers are sorted are worked
-    /// out once for all of them.
+    /// Writes an import batch's rows and counts the results. The segmentation rules are evaluated with one shared
+    /// segmenter.
     fn take_rows(&mut self, rows: &mut dyn Rows, tenant: &TenantId, batch: ImportBatch, progress: &mut ImportRow) {
         self.state.batch.touched.by_import = true;
         // The next run of a CRM sync would repeat whatever was undone.
@@ -353,7 +349,7 @@ impl Engine {
             // The customer may have been merged since the row was read.
             content.customer = content.customer.map(|id| canonical_id(rows, tenant, id));
             let owner = content.customer.as_ref();
-            // The customer was removed since the row was read. Nobody would ever remove the record.
+            // The customer was deleted after the row was read, so the record would be orphaned forever.
             if owner.is_some_and(|owner| read_customer(rows, tenant, owner).is_none()) {
                 orphans += 1;
                 continue;
@@ -386,7 +382,7 @@ impl Engine {
         }
     }
 
-    /// Puts a contact from a file on its customer's timeline. `None` if the customer was removed since the row was read.
+    /// Adds an imported contact to its customer's timeline. `None` if the customer was deleted after the row was read.
     fn take_contact(&mut self, rows: &mut dyn Rows, tenant: &TenantId, past: PastContact) -> Option<UpsertResult> {
         let id = canonical_id(rows, tenant, past.contact.customer.clone());
         let mut customer = read_customer(rows, tenant, &id)?;
@@ -413,7 +409,7 @@ impl Engine {
                 last_contact_at: before,
             })
         });
-        // The time that the last contact had may just have been corrected.
+        // The last contact's time may just have been corrected.
         let kept = before.filter(|at| Some(*at) != past.moved_from);
         let newest = rows.scan(Table::Interaction, &keys::timeline(tenant, &id), None, 1);
         let newest = newest.first().and_then(|(_, row)| decode_row::<Interaction>(row));
@@ -425,7 +421,7 @@ impl Engine {
         Some(known.map_or(UpsertResult::Created, |_| UpsertResult::Updated))
     }
 
-    /// Notes that a periodic copy is wanted now, or has come to nothing. Customers stay as they are.
+    /// Records that a CRM sync was requested or has failed. Customers are unaffected.
     pub(crate) fn record_sync_status(
         &mut self,
         rows: &mut dyn Rows,
@@ -461,7 +457,7 @@ impl Engine {
         Ok(Reply::Import(row))
     }
 
-    /// Forgets the import unchanged longest when there are as many as are kept.
+    /// Evicts the least recently updated import if the retention limit is reached.
     fn make_room(&mut self, rows: &mut dyn Rows, tenant: &TenantId) {
         let prefix = keys::imports(tenant);
         let page = rows.scan(Table::CustomerImport, &prefix, None, limits::IMPORTS_KEPT);
@@ -487,7 +483,7 @@ impl Engine {
         }
     }
 
-    /// Writes a profile from a file. The row of a customer who was merged into another one changes nothing.
+    /// Writes a profile from an import file. Rows for merged customers are ignored.
     fn take_profile(
         &mut self,
         rows: &mut dyn Rows,
@@ -508,15 +504,15 @@ impl Engine {
             restore_merged_numbers(rows, known, &mut whole);
         }
         if whole.check().is_err() {
-            // Together with what people have written since the row was read, it is too much.
+            // Combined with edits made since the row was read, the profile exceeds the limits.
             return UpsertResult::Unchanged;
         }
         let written = (whole, Some(copied));
         self.write_segmented_profile(rows, sorting, (tenant, known.as_ref()), written, by)
     }
 
-    /// Writes a profile of a periodic copy. What the source does not have stays as people have written it.
-    /// `import` is that of the copy, and `digest` the hash of its row.
+    /// Writes a profile from a CRM sync, preserving local values for the fields that the source lacks. `import` is the
+    /// sync's import id, and `digest` the hash of the source row.
     fn copy_profile(
         &mut self,
         rows: &mut dyn Rows,
@@ -533,7 +529,7 @@ impl Engine {
         if copied.get(import) == Some(&digest) {
             return UpsertResult::Unchanged;
         }
-        // Copies that have left the site leave no trace.
+        // Drop the hashes of syncs that were removed from the site.
         let site = self.site(tenant);
         let stands = |import: &str| {
             let mut copies = site.into_iter().flat_map(|site| site.copies.keys());
@@ -550,7 +546,7 @@ impl Engine {
             None => profile,
         };
         if profile.check().is_err() {
-            // Together with what people have written since the copy began, it is too much.
+            // Combined with edits made since the sync began, the profile exceeds the limits.
             return UpsertResult::Unchanged;
         }
         let by = WrittenBy::Import(import.to_owned());
@@ -558,8 +554,7 @@ impl Engine {
         self.write_segmented_profile(rows, sorting, (tenant, known.as_ref()), written, by)
     }
 
-    /// Writes a profile and the rows that lead to it. `copied` has the hashes of the rows from which it comes, if
-    /// a periodic copy has brought it.
+    /// Writes a profile and its index rows. `hashes` holds the hashes of its source rows, if it comes from a CRM sync.
     pub(crate) fn write_profile(
         &mut self,
         rows: &mut dyn Rows,
@@ -574,7 +569,7 @@ impl Engine {
         self.write_segmented_profile(rows, sorting.as_ref(), (tenant, known), (profile, copied), by)
     }
 
-    /// The same for one of many customers, who are all sorted by these rules.
+    /// Like `write_profile`, with a segmenter shared by many customers.
     pub(crate) fn write_segmented_profile(
         &mut self,
         rows: &mut dyn Rows,
@@ -622,7 +617,7 @@ impl Engine {
         for (table, key) in old.iter().filter(|row| !new.contains(row)) {
             writer.delete(*table, key);
         }
-        // Rows of names are written again: an older program has made only the first of them.
+        // Always rewrite the name index rows: an older release wrote only the first of them.
         let is_due = |row: &(Table, Vec<u8>)| row.0 == Table::CustomerByName || !old.contains(row);
         for (table, key) in new.into_iter().filter(is_due) {
             writer.put_bytes(table, &key, Vec::new());
@@ -645,7 +640,7 @@ impl Engine {
         }
     }
 
-    /// A person has said which customer a call is with. An answer that comes later changes nothing about that.
+    /// Pins a call's customer, so that a late screen pop response cannot change it.
     pub(crate) fn pin_customer(&mut self, id: CallId) {
         if self.state.calls.get(&id).is_none_or(|call| call.card.is_none()) {
             return;

@@ -1,4 +1,4 @@
-//! Counts what an erasure changes. Deletions are counted where they reach the rows, so no cascade is missed.
+//! Counts the rows that an erasure changes. Deletions are counted at the storage layer, so no cascade is missed.
 
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::erasure::RowCounts;

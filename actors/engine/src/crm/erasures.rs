@@ -1,12 +1,12 @@
-//! Erasing a person: from the memory at once, then the customer's card with all that belongs to it, then from every
-//! row that speaks of the person.
+//! Data subject erasure: first from in-memory state, then the customer record with all its dependent rows, then from
+//! every other row that mentions the person.
 //!
-//! A node searches the tables, since that may take minutes, and proposes what it has found in small portions. What
-//! becomes of each row is decided here, by the same function with which the node has found it. If that node dies,
-//! another one goes on behind the last row that was searched.
+//! Scanning the tables may take minutes, so one node does it and proposes its matches in small batches. Each row's fate
+//! is decided here, by the same function that the node used to match it. If that node fails, another resumes after the
+//! last scanned row.
 //!
-//! Invariants: a call that was live when somebody asked for the erasure ends first; recordings that are held stay;
-//! sums over calls stay as they were, because the records of calls stay, without the person.
+//! Invariants: a call that was live when the erasure was requested ends first; recordings on hold are retained; call
+//! statistics are unchanged, because CDRs are anonymised rather than deleted.
 
 use strowger_model::acd::callback::CallbackRow;
 use strowger_model::acd::last_contact::contact_key;
@@ -35,10 +35,10 @@ use strowger_state::tables;
 
 use crate::Engine;
 
-/// Periods of answers in queues that are still kept ([`contact_key`]).
+/// Number of first-call-resolution periods still retained (see [`contact_key`]).
 const PERIODS: u64 = 3;
 
-/// The person whom somebody wants to be erased.
+/// Resolves the data subject of an erasure request.
 fn wanted(
     rows: &dyn RowsRead,
     tenant: &TenantId,
@@ -72,7 +72,7 @@ fn wanted(
     }
     let number = wish.number;
     let number = number.ok_or_else(|| Rejection::Conflict("nobody is named".to_owned()))?;
-    // A restore may bring back a holder whom an earlier erasure is about to delete again.
+    // A restore may bring back an owner whom an earlier erasure is about to delete again.
     match customers_by_number(rows, tenant, number).first().filter(|_| wish.original.is_none()) {
         Some(owner) => {
             let id = &owner.profile.id;
@@ -84,7 +84,7 @@ fn wanted(
 }
 
 impl Engine {
-    /// Begins to erase a person.
+    /// Starts an erasure.
     pub(crate) fn begin_erasure(
         &mut self,
         rows: &mut dyn Rows,
@@ -107,10 +107,10 @@ impl Engine {
         let mut person = wanted(&*rows, tenant, &site, &wish, self.has_level(3))?;
         let has_channels = !self.state.accounts.is_empty() || !site.accounts.is_empty();
         if !has_channels && wish.email.is_none() && !self.has_level(3) {
-            // Feature level 1 has neither, and must not store addresses in the erasure.
+            // Feature level 1 has no channels or e-mail requests, and must not store addresses in the erasure.
             person.emails.clear();
         }
-        // The former ids go one by one while the card is erased.
+        // Former ids are removed one by one while the customer is erased, so compare without them.
         let is_one = |one: &DataSubject| {
             let mut same = person.clone();
             same.former.clone_from(&one.former);
@@ -157,7 +157,7 @@ impl Engine {
         Ok(Reply::Erasure { id })
     }
 
-    /// Erases the next rows of a person. The answer is [`Reply::More`] until the last one is gone.
+    /// Erases the next batch of a person's rows. Replies [`Reply::More`] until the last batch.
     pub(crate) fn erase_batch(
         &mut self,
         rows: &mut dyn Rows,
@@ -186,7 +186,7 @@ impl Engine {
         let (mut counts, held) = self.erase_rows(rows, tenant, (&person, portion.found.as_slice()))?;
         let is_last = portion.next.is_none();
         if is_last {
-            // A call has ended since, for example.
+            // Repeat the in-memory pass: a call may have ended since, for example.
             counts.messages += self.forget_in_memory(rows, tenant, &person);
             self.erase_open_conversations(rows, tenant, &person);
         }
@@ -216,8 +216,7 @@ impl Engine {
         Ok(Reply::Done)
     }
 
-    /// Removes the customer with everything that belongs to the card, in portions, and the answers that the person
-    /// got in queues.
+    /// Deletes the customer with all dependent rows, in batches, and then the person's last-contact entries.
     fn erase_card(
         &mut self,
         rows: &mut dyn Rows,
@@ -243,8 +242,8 @@ impl Engine {
         Ok(Reply::More)
     }
 
-    /// Erases what could write the person into a table that the search has passed: callbacks, open conversations, and
-    /// tasks that have only the number. True if tasks may be left.
+    /// Erases anything that could write the person into a table already scanned: callbacks, open conversations, and
+    /// tasks that have only the number. Returns true if tasks may remain.
     fn erase_pending_work(
         &mut self,
         rows: &mut dyn Rows,
@@ -272,7 +271,7 @@ impl Engine {
         Ok(found.len() == most && counts.others > 0)
     }
 
-    /// Forgets which agents have answered the person in queues. The keys of these rows are hashes.
+    /// Deletes the records of which agents answered the person in each queue. These rows are keyed by hash.
     fn forget_answers(&mut self, rows: &mut dyn Rows, tenant: &TenantId, person: &DataSubject) {
         let Some(site) = self.site(tenant).cloned() else {
             return;
@@ -297,8 +296,8 @@ impl Engine {
         }
     }
 
-    /// Takes the person out of rows that speak of others as well, and deletes the rest. Returns how much that was,
-    /// and the recordings that stay because somebody has to keep them.
+    /// Redacts the person from rows that also concern others, and deletes the rest. Returns the counts, and the
+    /// recordings retained because they are on hold.
     fn erase_rows(
         &mut self,
         rows: &mut dyn Rows,
@@ -358,7 +357,7 @@ impl Engine {
         Ok((counts, held))
     }
 
-    /// Deletes a row, with those that lead to it.
+    /// Deletes a row with its index rows.
     fn erase_row(&mut self, rows: &mut dyn Rows, table: Table, (key, value): (&[u8], &[u8])) {
         match table {
             Table::Case => {
@@ -380,7 +379,7 @@ impl Engine {
         }
     }
 
-    /// Another customer is not found any more by a name that had a number of the person.
+    /// Updates the index rows of another customer whose name contained the person's number.
     fn rename(&mut self, rows: &mut dyn Rows, before: &[u8], after: &[u8]) {
         let leading = |row: &[u8]| {
             let row = decode_row::<Customer>(row);
@@ -396,7 +395,7 @@ impl Engine {
         }
     }
 
-    /// Another person's lead has lost an alternate number, with the attempts to it.
+    /// Reindexes another person's lead after an alternate number and its attempts were redacted.
     fn reindex_lead(&mut self, rows: &mut dyn Rows, before: &[u8], after: &[u8]) {
         let Some((before, after)) = decode_row::<Task>(before).zip(decode_row::<Task>(after)) else {
             return;
@@ -415,15 +414,15 @@ impl Engine {
         record.is_some_and(|record| record.is_erased)
     }
 
-    /// Deletes a recording. The nodes that have its sound delete that when they see that the row is gone, those that
-    /// are down now as soon as they are back. False if it is held, `None` if there is none.
+    /// Deletes a recording. Nodes delete its audio when they see that the row is gone, or on recovery if they are down.
+    /// Returns false if it is on hold, and `None` if it does not exist.
     fn erase_recording(&mut self, rows: &mut dyn Rows, id: RecordingId) -> Option<bool> {
         let key = id.0.to_be_bytes();
         let row: RecordingRow = decode_row(&rows.get(Table::Recording, &key)?)?;
         if !row.is_held {
             self.release_flow_recording_quota(row.spoken_ms());
             self.writer(rows).delete(Table::Recording, &key);
-            // A mailbox lists no message without sound.
+            // A mailbox must not list a voicemail without audio.
             if let Some(key) = self.recorded_voicemail(id).map(VoicemailRow::key) {
                 self.delete_voicemail(&key);
                 self.count_erased(Table::Message).deleted += 1;
@@ -452,7 +451,7 @@ impl Engine {
                 if table == Table::Callback
                     && let Some(row) = decode_row::<CallbackRow>(&old)
                 {
-                    // It was there a moment ago, so this cannot be refused.
+                    // Cannot fail: the callback was just read.
                     let _ = self.cancel_callback_by_command(tenant, row.id);
                 } else if table == Table::Message
                     && let Some(row) = decode_row::<VoicemailRow>(&old)
@@ -473,7 +472,7 @@ impl Engine {
         messages
     }
 
-    /// Cancels the deadlines of saved queue positions, which name the number.
+    /// Cancels the deadlines of saved queue positions, since they contain the number.
     fn forget_places(&mut self, tenant: &TenantId, person: &DataSubject, traces: &SubjectScanner<'_>) {
         let is_theirs =
             |of: &TenantId, number: &str| of == tenant && (person.owns_number(number) || traces.matches_number(number));
@@ -490,7 +489,7 @@ impl Engine {
         }
     }
 
-    /// Ends erasures that all nodes have confirmed. A node that was removed is not asked any more.
+    /// Completes the erasures that all nodes have confirmed. Removed nodes are not waited for.
     pub(crate) fn confirm_erasures(&mut self, rows: &mut dyn Rows) {
         if self.state.erasures.is_empty() || self.state.nodes.values().any(|node| node.host.awaits_postgres) {
             return;

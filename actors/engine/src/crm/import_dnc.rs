@@ -1,5 +1,5 @@
-//! DNC entries that an import adds. They name the import as their writer until somebody else adds the same number,
-//! and only so long can an undo remove them.
+//! DNC entries added by an import. They are attributed to the import until another writer adds the same number, and
+//! only until then can an undo remove them.
 
 use strowger_model::command::{ImportBatch, Rejection, Reply};
 use strowger_model::crm::journal::ImportedChange;
@@ -22,7 +22,7 @@ impl Engine {
         batch: ImportBatch,
         numbers: Vec<E164>,
     ) -> Result<Reply, Rejection> {
-        // A row flags the numbers in the file, and those that the customer had before.
+        // A row flags both the numbers in the file and those that the customer already had.
         if numbers.len() > batch.rows.len() * 2 * limits::CUSTOMER_NUMBERS {
             return Err(Rejection::Unreadable);
         }

@@ -1,4 +1,4 @@
-//! Appends to the undo journal of an import, and deletes journals for their age.
+//! Appends to an import's undo journal, and expires old journals.
 
 use strowger_model::crm::journal::{ImportRun, ImportedChange, JournalEntry};
 use strowger_model::crm::{ImportRow, keys};
@@ -12,14 +12,14 @@ use strowger_state::tables::crm::CUSTOMER_IMPORT;
 use crate::Engine;
 
 impl Engine {
-    /// Notes a change, if a batch of an import is being journalled.
+    /// Records a change, if an import batch is being journalled.
     pub(crate) fn journal_import_change(&mut self, change: impl FnOnce() -> ImportedChange) {
         if let Some(changes) = &mut self.state.batch.imported {
             changes.push(change());
         }
     }
 
-    /// Writes these changes to the journal. The first ones begin a run, which `progress` then names.
+    /// Appends changes to the journal. The first ones start a run, whose id is stored in `progress`.
     pub(crate) fn append_to_journal(
         &mut self,
         rows: &mut dyn Rows,
@@ -49,7 +49,7 @@ impl Engine {
         progress.run = Some(run.id);
     }
 
-    /// Deletes a batch of each tenant's oldest expired journal. True if more may be left.
+    /// Deletes a batch of each tenant's oldest expired journal. Returns true if more may remain.
     pub(crate) fn expire_journals(&mut self, rows: &mut dyn Rows) -> bool {
         let tenants: Vec<TenantId> = self.state.sites.keys().cloned().collect();
         let kept_ms = CUSTOMER_IMPORT.retention_ms(self, None, None);
@@ -79,7 +79,7 @@ impl Engine {
         has_backlog
     }
 
-    /// Deletes a batch of old imports' rejected rows, which quote their input. True if more may be left.
+    /// Deletes a batch of old imports' rejected rows, which quote their input. Returns true if more may remain.
     fn expire_rejects(&mut self, rows: &mut dyn Rows, tenant: &TenantId, kept_ms: u64) -> bool {
         let (table, limit) = (Table::CustomerImport, limits::RECORDS_PRUNED_PER_TICK);
         let expired: Vec<_> = scan_all(&*rows, table, keys::imports(tenant), None)

@@ -1,8 +1,7 @@
-//! Leads that agents write down in talks.
+//! Leads that agents capture during calls.
 //!
-//! Each piece is a commit of its own, so nothing is lost if the page or the node of the agent ends. Invariant: a call
-//! has one lead at most, and that belongs to the customer of the call. Somebody unknown becomes a customer with the first
-//! piece.
+//! Each input is its own commit, so nothing is lost if the agent's page or node fails. Invariant: a call has at most
+//! one lead, which belongs to the call's customer. An unknown caller becomes a customer on the first input.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,8 +17,8 @@ use super::cases::CaseCallContext;
 use crate::Engine;
 
 impl Engine {
-    /// Writes down what an agent has learned. The lead is gone when nothing is left of that; one that is older than the
-    /// call only leaves the list of its owner.
+    /// Saves an agent's lead input. If all input is cleared, the lead is deleted; a lead that predates the call only
+    /// leaves its owner's list.
     pub(crate) fn write_lead(
         &mut self,
         rows: &mut dyn Rows,
@@ -68,7 +67,7 @@ impl Engine {
             Some(customer) => customer,
             None => self.meet_caller(rows, &site, (call, &of_call))?,
         };
-        // Only the first piece is in the audit trail: the others follow within seconds.
+        // Only the first input is audited: the others follow within seconds.
         self.state.batch.is_continued = known.is_some();
         let known = known.map(|known| known.content);
         let client = known.as_ref().and_then(|known| known.client.clone());
@@ -83,8 +82,8 @@ impl Engine {
         Ok(Reply::Done)
     }
 
-    /// Makes a customer of the other party of a call, of whom only the number is known. The call may be over. If a
-    /// company's own system says who its customers are, nobody becomes one here.
+    /// Finds or creates a customer for a call's remote party, of whom only the number is known. The call may have
+    /// ended. No customer is created if an external CRM is the source of customers.
     fn meet_caller(
         &mut self,
         rows: &mut dyn Rows,
@@ -100,7 +99,7 @@ impl Engine {
             Rejection::Conflict(what)
         };
         let number = number.ok_or_else(unknown)?;
-        // Somebody else may have written the caller down since the call began.
+        // Another user may have created the customer since the call began.
         let mut same = customers_by_number(rows, tenant, number).into_iter();
         let id = match same.find(|one| one.is_visible_to(client)) {
             Some(known) => known.profile.id,
@@ -133,7 +132,7 @@ impl Engine {
     }
 }
 
-/// The fields that a lead from a talk has at first, as far as the site lets them have these values.
+/// The initial fields of a lead captured on a call, where the site's field types allow these values.
 fn beginning(site: &Site) -> BTreeMap<String, String> {
     let spec = site.kind(&lead::kind());
     let fits = |(name, text): &(&str, &str)| {

@@ -1,10 +1,10 @@
-//! Making one customer of two who are the same person.
+//! Merges duplicate customers.
 //!
-//! The card changes with the command, and so does everything in memory. Contacts, records, cases and tasks go over in
-//! portions (`merged.rs`).
+//! The customer record and all in-memory state change with the command. Contacts, records, cases and tasks are moved in
+//! batches (`merged.rs`).
 //!
-//! Invariants: an id that was merged leads to the customer who has everything, never to another merged one; numbers
-//! that a person has refused stay refused, whichever of the two had them.
+//! Invariants: a merged id resolves to the surviving customer, never to another merged id; DNC entries stay in force,
+//! whichever of the two had the numbers.
 
 use strowger_model::acd::abandoned::AbandonedCallerRow;
 use strowger_model::acd::agent::AgentRow;
@@ -23,7 +23,7 @@ use crate::Engine;
 use crate::crm::merged::merged_rejection;
 
 impl Engine {
-    /// Makes one customer of two. The same command once more changes nothing.
+    /// Merges customer `from` into `into`. Idempotent.
     pub(crate) fn merge_customers(
         &mut self,
         rows: &mut dyn Rows,
@@ -67,7 +67,7 @@ impl Engine {
         Ok(Reply::Customer { id: into, version })
     }
 
-    /// Refuses to merge somebody who is being erased, or more than can be told apart later.
+    /// Rejects the merge if either customer is being erased, or the limit of merges per customer is reached.
     fn may_merge(&self, rows: &dyn Rows, old: &Customer, new: &Customer) -> Result<(), Rejection> {
         let ids = [&old.profile.id, &new.profile.id];
         let mut erased = self.state.erasures.values().filter(|row| row.tenant == old.tenant);
@@ -88,14 +88,15 @@ impl Engine {
         Ok(())
     }
 
-    /// Removes the card of a customer, whose last version becomes a former one.
+    /// Archives a customer's current version and deletes their row.
     fn remove_card(&mut self, rows: &mut dyn Rows, old: &Customer) {
         let (tenant, id) = (&old.tenant, &old.profile.id);
         self.archive_version(rows, tenant, &HistorySubject::Customer(id.clone()), old.into());
         self.delete_customer_row(rows, tenant, old);
     }
 
-    /// Notes what the exchange itself knew about the customer who goes. Returns the present version of the other one.
+    /// Carries the system-maintained fields of the merged customer over to the survivor. Returns the survivor's
+    /// version.
     fn take_over(&mut self, rows: &mut dyn Rows, old: &Customer, into: &CustomerId) -> u64 {
         let tenant = &old.tenant;
         let Some(mut new) = read_customer(rows, tenant, into) else {
@@ -112,7 +113,7 @@ impl Engine {
         new.version
     }
 
-    /// A person who wants no calls for campaigns at one number is not called at the others either.
+    /// Propagates DNC entries: an opt-out on one of a customer's numbers applies to all of them.
     fn refuse_alike(&mut self, rows: &mut dyn Rows, tenant: &TenantId, id: &CustomerId) {
         let customer = read_customer(rows, tenant, id);
         let numbers = customer.map_or_else(Vec::new, |customer| customer.profile.numbers);
@@ -129,7 +130,7 @@ impl Engine {
         }
     }
 
-    /// Everything in memory that names the customer names the other one from now on.
+    /// Repoints every in-memory reference from customer `from` to `into`.
     fn rename_in_memory(&mut self, tenant: &TenantId, from: &CustomerId, into: &CustomerId) {
         let is_theirs = |of: &TenantId, id: &Option<CustomerId>| of == tenant && id.as_ref() == Some(from);
         let calls = self.state.calls.iter_mut_if(|row| is_theirs(&row.tenant, &row.customer));
@@ -150,7 +151,7 @@ impl Engine {
         }
     }
 
-    /// There is one row for each customer and client company among those who gave up.
+    /// Repoints abandoned callers, merging rows to keep one per customer and client.
     fn rename_unreached(&mut self, tenant: &TenantId, from: &CustomerId, into: &CustomerId) {
         let own = self.state.unreached.keys_if(|_, row| row.tenant == *tenant && row.customer.as_ref() == Some(from));
         for id in own {

@@ -1,8 +1,7 @@
-//! Customers who were merged into another one: what belonged to them goes over in portions, and their ids lead to the
-//! other one.
+//! Merged customers: their rows move to the survivor in batches, and their ids resolve to it.
 //!
-//! Most customers have no more than one portion. A deadline stands while some rows are left, so that it goes on whatever
-//! becomes of the node that has asked for it.
+//! Most customers need only one batch. A deadline is pending while rows remain, so the move continues even if the
+//! requesting node fails.
 
 use strowger_model::call::cdr::{CdrRow, read_cdr};
 use strowger_model::command::Rejection;
@@ -22,7 +21,7 @@ use crate::Engine;
 use crate::crm::cases::first_cases;
 
 impl Engine {
-    /// Goes on with customers who were merged: with one of them in each entry, so that no call waits for several.
+    /// Continues pending merges, one per log entry, so that calls are not delayed by several.
     pub(crate) fn continue_merges(&mut self, rows: &mut dyn Rows) {
         let mut due = std::mem::take(&mut self.state.batch.merges).into_iter();
         let first = due.next();
@@ -35,7 +34,7 @@ impl Engine {
         }
     }
 
-    /// Moves the next rows of a merged customer. A deadline stands if some may be left.
+    /// Moves the next batch of a merged customer's rows, and sets a deadline if more may remain.
     pub(crate) fn move_merge_batch(&mut self, rows: &mut dyn Rows, mut row: MergedRow) {
         let mut room = limits::MERGED_AT_ONCE;
         room -= self.move_contacts(rows, &row, room);
@@ -82,7 +81,7 @@ impl Engine {
                 keys::parse_customer_record(key).and_then(|(kind, id)| read_record(rows, &row.tenant, &kind, &id));
             let known = known.filter(|one| one.content.customer.as_ref() == Some(&row.from));
             let Some(known) = known else {
-                // The row leads nowhere, and would be found again and again.
+                // Delete the dangling index row, which every scan would otherwise hit again.
                 self.writer(rows).delete(Table::RecordByCustomer, key);
                 continue;
             };
@@ -110,7 +109,7 @@ impl Engine {
         for before in &tasks {
             let mut task = before.clone();
             task.customer = Some(row.into.clone());
-            // The main number is that of the card which has stayed.
+            // The main number is now the surviving customer's.
             task.is_main_number = false;
             self.write_task(rows, Some(before), task);
             if let Some(task) = read_task(rows, &row.tenant, before.id) {
@@ -120,8 +119,8 @@ impl Engine {
         tasks.len()
     }
 
-    /// Nobody is called twice for one campaign because two cards were made one. A call that was promised for a case
-    /// stays, and so does one that goes on. Of the others, one on which somebody has agreed with the customer does.
+    /// Ends a duplicate task, so that a merge does not cause two calls for one campaign. Tasks for a case and tasks in
+    /// progress are kept. Otherwise, a task agreed with the customer takes precedence.
     fn end_double(&mut self, rows: &mut dyn Rows, into: &CustomerId, task: &Task) {
         if !task.state.is_open() {
             return;
@@ -146,7 +145,7 @@ impl Engine {
         }
     }
 
-    /// Rules of campaigns do not put somebody on a list again whom they have put there under the other id.
+    /// Moves campaign listing markers, so that rules do not list the customer again under the new id.
     fn move_listed(&mut self, rows: &mut dyn Rows, row: &MergedRow, most: usize) -> usize {
         let prefix = task_keys::listings_by_customer(&row.tenant, &row.from);
         let own = task_keys::listings_by_customer(&row.tenant, &row.into);
@@ -157,7 +156,7 @@ impl Engine {
             let known = rows.get(Table::TaskIndex, &new);
             let mut writer = self.writer(rows);
             writer.delete(Table::TaskIndex, key);
-            // Both are times, the later of which is the greater one.
+            // Both are encoded times, which sort chronologically.
             if known.is_none_or(|known| known < *at) {
                 writer.put_bytes(Table::TaskIndex, &new, at.clone());
             }
@@ -165,8 +164,8 @@ impl Engine {
         page.len()
     }
 
-    /// Lets a customer begin anew under an id that was merged into another one: the two were not the same person after
-    /// all. That must be meant, so the version has to be that of a new customer. Returns the last one there was.
+    /// Frees a merged id for a new customer, for when the two were not the same person after all. This must be
+    /// deliberate, so the expected version must be 0. Returns the id's last version.
     pub(crate) fn reuse_merged_id(
         &mut self,
         rows: &mut dyn Rows,
@@ -187,8 +186,7 @@ impl Engine {
         Ok(Some(row.version))
     }
 
-    /// Lets the history of a new customer go on behind the last version that there was under this id. Returns the
-    /// version of the new one.
+    /// Continues a new customer's version numbers after the last version under this id. Returns the new version.
     pub(crate) fn resume_version_history(
         &mut self,
         rows: &mut dyn Rows,
@@ -203,7 +201,8 @@ impl Engine {
         customer.version
     }
 
-    /// Forgets one of those who were merged into a customer who is being removed. True if it did: others may be left.
+    /// Removes one of the customers merged into a customer being deleted. Returns true if it made progress, in which
+    /// case more may remain.
     pub(crate) fn remove_next_merged(&mut self, rows: &mut dyn Rows, tenant: &TenantId, id: &CustomerId) -> bool {
         let Some(row) = merged_into(rows, tenant, id).into_iter().next() else {
             return false;
@@ -224,8 +223,8 @@ impl Engine {
         true
     }
 
-    /// Rows that have stood under a former id are gone, but the disks may still have their old files. To delete them
-    /// again has these places written anew.
+    /// Wipes a former id's rows. They are already deleted, but may persist in old files on disk; deleting them again
+    /// forces those key ranges to be rewritten.
     fn wipe_former(&mut self, rows: &mut dyn Rows, row: &MergedRow) {
         let (tenant, from) = (&row.tenant, &row.from);
         let most = usize::try_from(limits::VERSIONS_KEPT).unwrap_or(usize::MAX);
@@ -238,7 +237,7 @@ impl Engine {
                 gone.extend(index_rows(tenant, &profile));
             }
         }
-        // All contacts lie between these two.
+        // These two keys bound all contacts.
         let timeline = keys::timeline(tenant, from);
         let end = [timeline.as_slice(), &[u8::MAX; 16]].concat();
         gone.extend([timeline, end].map(|key| (Table::Interaction, key)));

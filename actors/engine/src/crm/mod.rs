@@ -1,4 +1,4 @@
-//! CRM: the rules that `apply` runs.
+//! CRM state transitions.
 
 mod appointments;
 mod call_for_case;

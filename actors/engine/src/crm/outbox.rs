@@ -1,7 +1,7 @@
-//! Calls that are to be written to a company's own system. Each is owed once, as soon as its record is there and
-//! the last of its agents has ended wrap-up. One node writes them, and says which are taken.
+//! The write-back outbox for an external CRM. Each call is queued once, as soon as its CDR exists and its last agent
+//! has finished wrap-up. One node sends the calls and acknowledges those accepted.
 //!
-//! The record has everything that is written about a call, so a row here only names it.
+//! The CDR holds everything that is written back, so an outbox row only references it.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,7 @@ use strowger_model::site::CrmSpec;
 use crate::Engine;
 
 impl Engine {
-    /// Looks at the calls that have ended with the last command, or of which an agent has ended wrap-up.
+    /// Queues write-backs for the calls that ended, or whose wrap-up ended, in this command.
     pub(crate) fn queue_write_backs(&mut self, rows: &mut dyn Rows) {
         let batch = &mut self.state.batch;
         let new = batch.cdrs.iter().skip(batch.own_crm.records);
@@ -64,7 +64,7 @@ impl Engine {
         self.writer(rows).put(Table::Owed, &key, &row);
     }
 
-    /// A company's own system has taken these calls, or will never take them.
+    /// Removes write-backs that the external CRM has accepted or permanently rejected.
     pub(crate) fn ack_write_backs(
         &mut self,
         rows: &mut dyn Rows,

@@ -1,9 +1,7 @@
-//! Records: changes, and their removal with the customer to whom they belong; and the history of records and
-//! customers.
+//! Custom records: edits, deletion with their customer, and the version history of records and customers.
 //!
-//! Their rows are read and written at once, like those of customers. Invariants: a record that belongs to a
-//! customer has one index row, which is removed with it; so have former versions, and leads with which an agent is to
-//! go on.
+//! Like customer rows, these are read and written immediately. Invariant: each customer-owned record, archived version
+//! and lead with a follow-up owner has one index row, which is deleted with it.
 
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::crm::customer::read_customer;
@@ -52,7 +50,7 @@ impl Engine {
         }
         let before = known.as_ref().map(|known| &known.content.fields);
         field::check_values(&spec.fields, before, &content.fields).map_err(Rejection::Conflict)?;
-        // The customer may have been merged since the wish was written.
+        // The customer may have been merged since the request was made.
         content.customer = content.customer.map(|id| canonical_id(rows, tenant, id));
         if let Some(customer) = &content.customer
             && read_customer(rows, tenant, customer).is_none()
@@ -90,7 +88,7 @@ impl Engine {
         Ok(Reply::Done)
     }
 
-    /// Removes records of a customer with their history, in portions. True if some may be left.
+    /// Removes a batch of a customer's records with their history. Returns true if more may remain.
     pub(crate) fn remove_records_of(&mut self, rows: &mut dyn Rows, tenant: &TenantId, customer: &CustomerId) -> bool {
         let (prefix, most) = (keys::customer_records(tenant, customer), limits::RECORDS_REMOVED);
         let page = rows.scan(Table::RecordByCustomer, &prefix, None, most);
@@ -101,7 +99,7 @@ impl Engine {
             };
             match found {
                 Some(record) => self.remove_record(rows, &record),
-                // The row leads nowhere, and would be found again and again.
+                // Delete the dangling index row, which every scan would otherwise hit again.
                 None => self.writer(rows).delete(Table::RecordByCustomer, key),
             }
         }
@@ -133,14 +131,13 @@ impl Engine {
         }
         let (whole, copied) = file.merge_record(known.as_ref(), content);
         if whole.check().is_err() {
-            // Together with what people have written since the row was read, it is too much.
+            // Combined with edits made since the row was read, the record exceeds the limits.
             return UpsertResult::Unchanged;
         }
         self.write_record(rows, tenant, known.as_ref(), whole, Some(copied), by)
     }
 
-    /// Writes a record and the row that leads to it from its customer. `copied` has the hashes of its texts, if it
-    /// comes from a file.
+    /// Writes a record and its index rows. `hashes` holds its column hashes, if it comes from an import file.
     pub(crate) fn write_record(
         &mut self,
         rows: &mut dyn Rows,
@@ -191,7 +188,7 @@ impl Engine {
         }
     }
 
-    /// The writer of changes that follow from the command being applied.
+    /// The author of the changes made by the current command.
     pub(crate) fn written_by(&self) -> WrittenBy {
         match &self.state.batch.author {
             Some(name) => WrittenBy::Token(name.clone()),
@@ -199,7 +196,7 @@ impl Engine {
         }
     }
 
-    /// Keeps the version of a thing that is about to be replaced. The one that is then one too many goes.
+    /// Archives a version that is about to be replaced, and evicts the one beyond the retention limit.
     pub(crate) fn archive_version(
         &mut self,
         rows: &mut dyn Rows,
@@ -221,7 +218,7 @@ impl Engine {
         writer.put_bytes(Table::HistoryByAge, &keys::by_age(now, &key), Vec::new());
     }
 
-    /// Removes the history of a thing that is being removed.
+    /// Deletes a subject's version history.
     pub(crate) fn delete_versions(&mut self, rows: &mut dyn Rows, tenant: &TenantId, of: &HistorySubject) {
         let most = usize::try_from(limits::VERSIONS_KEPT).unwrap_or(usize::MAX);
         let page = rows.scan(Table::History, &keys::history(tenant, of), None, most);
@@ -240,7 +237,7 @@ impl Engine {
     }
 }
 
-/// The rows that lead to a record: from its customer, and for a lead from the agent who goes on with it.
+/// A record's index keys: by customer and, for a lead, by follow-up owner.
 fn index_rows(record: &Record) -> Vec<Vec<u8>> {
     let (content, made_at) = (&record.content, record.created_at);
     let (kind, id) = (&content.kind, &content.id);

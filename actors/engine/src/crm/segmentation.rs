@@ -1,8 +1,8 @@
-//! Customers are sorted: one at once when something has happened to the customer, and all of them in portions that
-//! a node has worked out.
+//! Customer segmentation: immediately for a customer who has changed, and for all customers in batches computed by a
+//! node.
 //!
-//! Invariants: the numbers of standings are the sums over all customers, and each customer has an index row for each
-//! segment. So `State::index_derived_profile` is called wherever the row of a customer changes in these things.
+//! Invariants: the profile counts are sums over all customers, and each customer has one index row per segment.
+//! `Engine::index_derived_profile` must therefore be called wherever a customer's derived profile changes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ use strowger_state::store::Writer;
 
 use crate::Engine;
 
-/// The rules of a site, and what the last look at all customers has found. Many customers are sorted by them together.
+/// A site's rules and the thresholds from the last full pass, shared when segmenting many customers.
 pub(crate) struct SegmentationInputs {
     site: Arc<Site>,
     thresholds: Thresholds,
@@ -35,7 +35,7 @@ pub(crate) struct SegmentationInputs {
 
 pub(crate) struct Segmenter<'o> {
     known: SegmentationRules<'o>,
-    /// For customers who have just been made: nothing belongs to them yet.
+    /// Rules for newly created customers, who have no dependent rows yet.
     new: SegmentationRules<'o>,
 }
 
@@ -48,14 +48,14 @@ impl SegmentationInputs {
 }
 
 impl Segmenter<'_> {
-    /// A customer with the standing of this time.
+    /// Returns the customer with their derived profile as of `now`.
     pub(crate) fn segmented(&self, rows: &dyn Rows, (customer, is_new): (Customer, bool), now: TimeMs) -> Customer {
         let rules = if is_new { &self.new } else { &self.known };
         rules.segmented(rows, customer, now)
     }
 }
 
-/// Writes the numbers that an entry has changed.
+/// Writes the profile counts that a log entry has changed.
 pub(crate) fn write_counts(touched: DirtyCustomers, writer: &mut Writer<'_>) {
     for ((tenant, client), counted) in touched.counts {
         if counted == ProfileCounts::default() {
@@ -69,14 +69,13 @@ pub(crate) fn write_counts(touched: DirtyCustomers, writer: &mut Writer<'_>) {
 }
 
 impl Engine {
-    /// Notes that something has happened to a customer, who is sorted when the command has been carried out.
+    /// Marks a customer for re-segmentation at the end of the command.
     pub(crate) fn mark_customer_dirty(&mut self, tenant: &TenantId, id: &CustomerId) {
         let key = (tenant.clone(), id.clone());
         self.state.batch.touched.customers.entry(key).or_default();
     }
 
-    /// The contact of a call was written, or something else stands there now. `before` is the answer to the offer
-    /// that stood there.
+    /// Handles a call's contact being written or updated. `previous` is the offer result that it had before.
     pub(crate) fn contact_written(&mut self, record: &CdrRow, before: Option<OfferResult>) {
         let Some(id) = &record.customer else {
             return;
@@ -127,19 +126,18 @@ impl Engine {
         }
     }
 
-    /// The last look at all customers counts no more, also if its rules come back soon: customers to whom something
-    /// happens until then are sorted by others.
+    /// Invalidates the last full pass, even if its rules are restored soon: customers who change in the meantime are
+    /// segmented by different rules.
     fn forget_round(&mut self, rows: &mut dyn Rows, tenant: &TenantId) {
         if let Some(mut row) = read_segmentation(rows, tenant) {
-            // No site ever needs this one.
+            // The default round matches no site.
             row.round = SegmentationRound::default();
             let key = segmentation_key(tenant);
             self.writer(rows).put(Table::Standing, &key, &row);
         }
     }
 
-    /// Puts tier and offer of their customers on the calls with which somebody is called back: these begin without a
-    /// look at the rows.
+    /// Sets the customer's tier and offer on callback calls, which are created without access to on-disk rows.
     pub(crate) fn enrich_callback_calls(&mut self, rows: &dyn Rows) {
         for id in std::mem::take(&mut self.state.batch.touched.called_back) {
             let call = self.state.calls.get(&id);
@@ -151,7 +149,7 @@ impl Engine {
         }
     }
 
-    /// Notes on a customer how offers were answered, and counts that.
+    /// Stores and counts a customer's responses to offers.
     fn note_answers(&mut self, rows: &mut dyn Rows, (tenant, id): (&TenantId, &CustomerId), answers: Vec<Answered>) {
         let Some(mut customer) = read_customer(rows, tenant, id) else {
             return;
@@ -168,14 +166,14 @@ impl Engine {
         self.store_customer(rows, tenant, id, &customer);
     }
 
-    /// Sorts a customer now. Without a site, the standing stays as it is.
+    /// Re-segments a customer. Without a site, the derived profile is unchanged.
     pub(crate) fn segment_customer(
         &mut self,
         rows: &mut dyn Rows,
         sorting: Option<&Segmenter<'_>>,
         (tenant, id): (&TenantId, &CustomerId),
     ) {
-        // The customer may have been removed with the same command.
+        // The customer may have been deleted by the same command.
         let Some(before) = read_customer(rows, tenant, id) else {
             return;
         };
@@ -206,8 +204,8 @@ impl Engine {
         self.index_derived_profile(rows, Some(before), Some(after));
     }
 
-    /// Brings numbers and index rows in line with the row of a customer, which is `None` before the customer is made
-    /// and after the end.
+    /// Updates the profile counts and segment index for a customer change. `before` is `None` on creation, and `after`
+    /// on deletion.
     pub(crate) fn index_derived_profile(
         &mut self,
         rows: &mut dyn Rows,
@@ -230,7 +228,7 @@ impl Engine {
             let key = segment_key(tenant, joined, id);
             writer.put_bytes(Table::CustomerBySegment, &key, Vec::new());
         }
-        // An older program has counted nobody.
+        // Customers written by an older release were never counted.
         let before = before.filter(|before| before.touched > 0);
         let counts = &mut self.state.batch.touched.counts;
         for (one, times) in [(before, -1), (after, 1)] {
@@ -258,8 +256,8 @@ impl Engine {
         self.event("customer.sorted", &customer.profile.id, fields);
     }
 
-    /// Carries out a step of sorting all customers. It is refused if another site is in force than the one by which
-    /// it was worked out, or if another node has gone on meanwhile.
+    /// Applies one step of a full re-segmentation. It is refused as stale if the site has changed since it was
+    /// computed, or another node has advanced the pass.
     pub(crate) fn apply_segmentation_step(
         &mut self,
         rows: &mut dyn Rows,
@@ -322,7 +320,7 @@ impl Engine {
             let Some(before) = read_customer(rows, tenant, &customer) else {
                 continue;
             };
-            // Something has happened to the customer since the node has looked.
+            // The customer has changed since the node read it.
             let is_newer = before.touched > portion.seen;
             if is_newer || (before.touched > 0 && before.standing == standing) {
                 continue;
@@ -353,7 +351,7 @@ impl Engine {
         Err(Rejection::Conflict(what))
     }
 
-    /// The segment whose offer stood on the card in a call.
+    /// The segment whose offer was shown in a call's screen pop.
     fn strategy_in(&self, rows: &dyn Rows, id: CallId) -> Option<String> {
         if let Some(call) = self.state.calls.get(&id).filter(|call| !call.recorded) {
             return call.summary.strategy.clone();

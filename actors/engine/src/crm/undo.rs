@@ -1,6 +1,7 @@
 //! Undoes an import from its journal. A deadline drives the batches, so the undo continues under any leader.
 //!
-//! An undo only changes or deletes rows that exist, and waits for pending erasures. It therefore resurrects nobody.
+//! An undo only changes or deletes rows that exist, and waits for pending erasures, so it never restores an erased
+//! person.
 
 use std::collections::BTreeSet;
 
@@ -35,7 +36,7 @@ struct UndoBatch<'b> {
 }
 
 impl Engine {
-    /// Starts an undo. Repeating it retries the spared rows.
+    /// Starts an undo. Repeating it retries the skipped rows.
     pub(crate) fn undo_import(
         &mut self,
         rows: &mut dyn Rows,
@@ -264,8 +265,8 @@ impl Engine {
     }
 }
 
-/// True if deleting the customer would delete somebody's work. Untried tasks do not count, because a campaign's rule
-/// lists imported customers at once.
+/// Whether deleting the customer would destroy work done since the import. Unattempted tasks do not count, because a
+/// campaign rule lists imported customers immediately.
 fn has_dependants(rows: &dyn Rows, tenant: &TenantId, id: &CustomerId) -> bool {
     let has_any = |table, prefix: Vec<u8>| !rows.scan(table, &prefix, None, 1).is_empty();
     let cases = first_cases(CaseList::Customer(id.clone()), 1);

@@ -17,7 +17,7 @@ use strowger_model::ports::{Rows, Table};
 use crate::Engine;
 
 impl Engine {
-    /// Records a visit, in place of a recent one with its reference.
+    /// Records a visit, replacing a recent one with the same reference.
     pub(crate) fn record_on_site_visit(
         &mut self,
         rows: &mut dyn Rows,

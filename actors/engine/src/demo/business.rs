@@ -44,7 +44,7 @@ impl Engine {
         self.replace_case(rows, None, Some(&case));
     }
 
-    /// Returns the task of each attempt's call.
+    /// Stores a lead as a finished task, and returns the task info for each attempt's call.
     pub(super) fn load_synthetic_lead(
         &mut self,
         rows: &mut dyn Rows,

@@ -1,4 +1,5 @@
-//! Stores synthetic calls with their statistics, recordings and reviews. They reach no timeline or external CRM.
+//! Stores synthetic calls with their statistics, recordings and reviews. They are not written to timelines or an
+//! external CRM.
 
 use std::collections::BTreeMap;
 
@@ -87,7 +88,7 @@ impl Engine {
             }
             if let (Fact::Ivr { .. }, Some(visit)) = (one.fact, cdr.menus.first()) {
                 let subject = (cdr.tenant.clone(), Subject::Ivr(visit.script.to_string()));
-                // Lists find their subjects by these rows.
+                // Listings enumerate subjects by these rows.
                 self.figure_row(&subject);
                 self.count_in_interval(subject, one.at, one.fact);
             }

@@ -1,4 +1,4 @@
-//! The demo's history: the rules that `apply` runs.
+//! Loads the demo's synthetic history.
 
 mod business;
 mod history;

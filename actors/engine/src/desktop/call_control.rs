@@ -1,12 +1,11 @@
-//! Calls that people control at their screens while the phone stands beside it: a ringing phone answers by
-//! itself or declines, a talk is put on hold and resumed, and a phone hangs up.
+//! Third-party call control from the agent desktop: answer, decline, hold, resume and hang up.
 //!
-//! Nothing is asked of a phone that not every phone can do. To answer, it is called anew and asked to pick
-//! up by itself; the first ringing ends before that, so that a phone with one line is free. A hold by
-//! command is one of the exchange: the phone goes on as before, and hears nothing.
+//! Only features that every phone supports are used. To answer, the phone is redialled with auto-answer; the first leg
+//! is cancelled beforehand, so that a single-line phone is free. A commanded hold is done in the PBX: the phone's
+//! session is unchanged, and it receives silence.
 //!
-//! Invariants: nobody lets the phone of somebody else answer, except administrators; a hold that the phone
-//! itself has begun is ended there.
+//! Invariants: only administrators can auto-answer another user's phone; a hold started on the phone must be ended
+//! there.
 
 use strowger_model::acd::agent::AgentRow;
 use strowger_model::call::{CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState};
@@ -33,8 +32,7 @@ impl Engine {
         Ok((call, Some(row)))
     }
 
-    /// The legs of the phones that ring for a call: those of this agent, or else of the party that rings
-    /// first.
+    /// The ringing phone legs of this agent, or else of the first ringing party.
     fn ringing_phones(&self, call: &CallRow, row: Option<&AgentRow>) -> Vec<LegRow> {
         let is_meant = |leg: &&LegRow| {
             let is_own = match row {
@@ -50,7 +48,7 @@ impl Engine {
         own.filter(is_meant).cloned().collect()
     }
 
-    /// Lets the phones of an agent answer by themselves that ring for a call, or else those that ring first.
+    /// Auto-answers the agent's ringing phones, or else those of the first ringing party.
     pub(crate) fn answer_by_command(
         &mut self,
         tenant: &TenantId,
@@ -72,7 +70,7 @@ impl Engine {
     }
 
     fn answer_phones(&mut self, id: CallId, mut rung: Vec<LegRow>) -> Result<(), Rejection> {
-        // A carrier does not pass auto-answer on.
+        // Carriers do not forward auto-answer headers.
         rung.retain(|leg| leg.external.is_none());
         let first = rung.first();
         let first = first.ok_or_else(|| Rejection::Conflict(format!("no phone rings for {id}")))?;
@@ -85,7 +83,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Ends the ringing at a phone, and calls it anew with the wish to answer by itself.
+    /// Cancels a ringing leg, and redials the phone with auto-answer.
     fn call_anew(&mut self, id: CallId, before: LegRow) {
         self.mark_ending(id, before.id, Cause::ELSEWHERE);
         let leg = LegRow {
@@ -101,8 +99,7 @@ impl Engine {
         }
     }
 
-    /// Puts those on hold with whom an agent talks, or else the called party rather than the caller; or
-    /// lets them talk on.
+    /// Holds or resumes a call on behalf of the agent, or else of the called party in preference to the caller.
     pub(crate) fn hold_by_command(
         &mut self,
         tenant: &TenantId,
@@ -143,8 +140,8 @@ impl Engine {
         Ok(())
     }
 
-    /// The phones of an agent that ring for a call decline it, or else those that ring first. A caller of a
-    /// queue is offered to the next agent; any other call goes on as if the extension were busy.
+    /// Declines on the agent's ringing phones, or else those of the first ringing party. A queued caller is offered to
+    /// the next agent; any other call continues as if the extension were busy.
     pub(crate) fn decline_by_command(
         &mut self,
         tenant: &TenantId,
@@ -164,13 +161,13 @@ impl Engine {
             self.decline_at_extension(id, &first);
             return Ok(());
         };
-        // A callback rings at agents before anybody has a place in the queue.
+        // An agent-first callback rings the agent without a queue entry.
         if call.visit.is_none() {
             self.callback_offer_missed(id, own);
             return Ok(());
         }
         let call = call.clone();
-        // The record tells this from an offer that nobody has answered.
+        // 603 distinguishes a decline from an unanswered offer in the CDR.
         for leg in rung {
             self.mark_ending(id, leg.id, Cause::from_status(603));
         }
@@ -179,8 +176,8 @@ impl Engine {
         Ok(())
     }
 
-    /// Hangs up the phone of an agent. The others go on as if that had been done by hand: they talk with
-    /// each other, hear the questions of the queue, or hang up as well. A phone that rings declines.
+    /// Hangs up an agent's phone, or declines if it is ringing. The other parties are treated as after a manual hangup:
+    /// they stay connected, enter the queue's survey, or are cleared.
     pub(crate) fn leave_by_command(&mut self, tenant: &TenantId, id: CallId, agent: &AgentId) -> Result<(), Rejection> {
         let (call, row) = self.call_and_agent(tenant, id, Some(agent))?;
         if call.is_ringing_customer() && call.placed_by.as_ref() == Some(agent) {
@@ -195,11 +192,11 @@ impl Engine {
             }
             return Ok(());
         }
-        // The agent calls: from this phone, which is not connected yet, or by command.
+        // The agent is the caller, either from this phone, which is not yet connected, or by click-to-dial.
         let is_prompting = call.is_originating();
         if is_prompting || own.role == LegRole::Caller {
             if is_prompting {
-                // Otherwise the same call of a campaign would ring again and again.
+                // Otherwise the same campaign task would be offered again and again.
                 self.task_offer_missed(id);
             }
             return self.hang_up(tenant, id);

@@ -1,7 +1,7 @@
-//! Counting how often agents open the usual questions.
+//! Counts how often agents open each FAQ entry.
 //!
-//! The texts are no part of the state: the node that takes the command looks whether the site has the question. So a count
-//! costs the same for ten questions and for ten thousand.
+//! The texts are not part of the replicated state: the node that receives the command checks that the site has the
+//! question. A count therefore costs the same for ten questions as for ten thousand.
 
 use strowger_model::command::Reply;
 use strowger_model::desktop::faq::{FaqRow, faq_key, faq_prefix, read_faq_usage};
@@ -23,13 +23,13 @@ impl Engine {
         row.opened = row.opened.saturating_add(1);
         row.last_at = self.state.meta.now;
         self.writer(rows).put(Table::Faq, &key, &row);
-        // It is no deed for the audit trail.
+        // Not audited.
         self.state.batch.is_continued = true;
         Reply::Done
     }
 
-    /// Forgets some questions that nobody has opened for a year. They follow a new one, whose key is a hash: so all have
-    /// their turn.
+    /// Deletes some entries that have not been opened for a year. The scan starts at a new entry's key, which is a
+    /// hash, so all entries are eventually visited.
     fn forget_questions(&mut self, rows: &mut dyn Rows, tenant: &TenantId, new: &[u8]) {
         let (now, kept_ms) = (self.retention_now(), FAQ.retention_ms(self, None, None));
         let page = rows.scan(Table::Faq, &faq_prefix(tenant), Some(new), limits::FAQS_LOOKED);

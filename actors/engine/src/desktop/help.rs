@@ -1,5 +1,4 @@
-//! Agents and their supervisors: an agent calls for help, which stands until a supervisor reacts, and
-//! supervisors send messages to the screens of agents.
+//! Agent help requests, which stay open until a supervisor responds, and supervisor messages to agent desktops.
 
 use strowger_model::acd::agent::AgentActivity;
 use strowger_model::command::Rejection;
@@ -13,7 +12,7 @@ use crate::Engine;
 use crate::desktop::outcomes::check_text;
 
 impl Engine {
-    /// An agent calls for a supervisor. Another sentence takes the place of the one before.
+    /// Requests help from a supervisor. A repeated request replaces the text.
     pub(crate) fn request_help(&mut self, key: &TenantKey<AgentId>, text: String) -> Result<(), Rejection> {
         check_text("the sentence", &text, limits::MEMO_BYTES)?;
         self.check_signed_in(key)?;
@@ -41,13 +40,13 @@ impl Engine {
         Ok(())
     }
 
-    /// Sends an agent a message. It answers a call for help.
+    /// Sends an agent a message, which also clears their help request.
     pub(crate) fn send_memo(&mut self, key: &TenantKey<AgentId>, text: String) -> Result<(), Rejection> {
         check_text("the message", &text, limits::MEMO_BYTES)?;
         if text.trim().is_empty() {
             return Err(Rejection::Conflict("the message is empty".to_owned()));
         }
-        // An agent who is not at work would not read it: messages go with the sign-out.
+        // Messages are cleared on sign-out, so a signed-out agent would never read it.
         self.check_signed_in(key)?;
         let now = self.state.meta.now;
         let from = self.state.batch.author.clone().unwrap_or_default();

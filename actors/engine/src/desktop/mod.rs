@@ -1,4 +1,4 @@
-//! Agent desktop: the rules that `apply` runs.
+//! Agent desktop state transitions.
 
 mod call_control;
 mod faq;

@@ -1,11 +1,11 @@
-//! After the talk: agents say how it went, write a note, and end their wrap-up.
+//! Wrap-up: agents choose an outcome, write a note and end their wrap-up.
 //!
-//! Where a queue forces an outcome, wrap-up goes on until the agent has chosen one, by screen or by phone.
-//! An agent cannot end it before; a supervisor can, and after [`limits::OUTCOME_WAIT_MS`] it ends by itself.
-//! Then the record says that none was given.
+//! If a queue requires an outcome, wrap-up lasts until the agent has chosen one, on the desktop or by phone. The agent
+//! cannot end it earlier; a supervisor can, and it times out after [`limits::OUTCOME_WAIT_MS`]. The CDR then records
+//! that none was given.
 //!
-//! Invariants: an agent writes only about own talks; what is written about a call that is over stands in
-//! its record and on the customer's timeline in the same commit.
+//! Invariants: agents annotate only their own calls; an annotation of an ended call reaches its CDR and the customer's
+//! timeline in the same commit.
 
 use strowger_model::acd::agent::{AgentActivity, AgentRow};
 use strowger_model::call::cdr::CdrRow;
@@ -26,12 +26,12 @@ use strowger_state::State;
 
 use crate::Engine;
 
-/// Contacts of one customer that are looked through for a call: they began in the same millisecond.
+/// Maximum interactions scanned to find a call among those of its customer that began in the same millisecond.
 const CONTACTS_AT_ONCE: usize = 16;
 
 impl Engine {
-    /// The talk of an agent that ends now, with the wrap-up behind it: of so many ms, and longer if the
-    /// queue wants an outcome that the agent has not chosen yet.
+    /// Builds the agent's `LastCall` for a call that is ending. Wrap-up lasts `wrap_ms`, or longer while a required
+    /// outcome is missing.
     pub(crate) fn build_last_talk(
         &self,
         key: &TenantKey<AgentId>,
@@ -55,9 +55,9 @@ impl Engine {
         let campaign = task.and_then(|task| site?.campaign(&task.campaign));
         let rule = campaign.map(|spec| spec.outcome).or(spec.map(|spec| spec.outcome));
         let is_forced = rule == Some(OutcomeRule::Forced);
-        // The customer is on disk, so `settle_required_fields` removes those that are set.
+        // The customer is an on-disk row, so `settle_required_fields` later removes the fields that are already set.
         let required = campaign.map(|spec| &spec.required_fields).or(spec.map(|spec| &spec.required_fields));
-        // Somebody who asked not to be shown is not shown here either.
+        // Respects caller ID privacy.
         let other = Some(self.served_party(call)).filter(|other| !other.hidden);
         let number = other.as_ref().map(|other| match other.e164 {
             Some(number) => number.to_string(),
@@ -81,8 +81,8 @@ impl Engine {
         }
     }
 
-    /// A leg has ended on which an agent may have talked without a queue. Nothing is wrapped up unless it was a call
-    /// for a campaign, but the agent can call there again, and the last words of the note may still be on their way.
+    /// Handles the end of a leg on which an agent may have talked outside a queue. Only campaign calls get a wrap-up,
+    /// but the last call is still recorded: the agent can redial it, and a final note update may be in flight.
     pub(crate) fn direct_call_ended(&mut self, id: CallId, leg: &LegRow) {
         let Some(call) = self.state.calls.get(&id) else {
             return;
@@ -91,7 +91,7 @@ impl Engine {
         let mut others = call.legs.iter().filter(|other| other.id != leg.id);
         let is_page = self.site(&call.tenant).is_some_and(|site| site.pages.contains_key(&call.to));
         let has_talked = is_up(leg) && others.any(is_up) && !is_page
-            // An agent who answers a surplus call too late has not heard the callee.
+            // An agent who answers an overdialled call too late was never connected to the callee.
  && !(call.is_unattended() && call.answered_at.is_none() && call.transfers.is_empty());
         let station = State::station_of(call, &leg.role).filter(|_| has_talked);
         let Some(key) = station.and_then(|station| self.agent_at(&station)) else {
@@ -100,16 +100,16 @@ impl Engine {
         let called = call.case.map(|case| (key.0.clone(), case, call.started_at));
         self.state.batch.cases.called.extend(called);
         let agent = self.state.agents.get(&key);
-        // The talk that is being wrapped up stays the last one.
+        // A call in wrap-up remains the agent's last call.
         let is_free = |agent: &&AgentRow| agent.activity == AgentActivity::Idle;
         let agent = agent.filter(is_free);
-        // An agent who has signed out during a call for a campaign has had that talk all the same.
+        // A campaign call counts even if the agent signed out during it.
         let is_own_task = call.task.as_ref().is_some_and(|task| task.agent == key.1);
         if agent.is_none_or(|agent| !is_own_task && !self.is_agent_leg(call, leg, agent)) {
             return;
         }
         let task = self.task_handled_by(call, &key.1, None);
-        // A former receiver who was only consulted has no second wrap-up.
+        // An earlier handler of the task who was only consulted gets no second wrap-up.
         if task.is_some() && !is_own_task {
             return;
         }
@@ -143,10 +143,10 @@ impl Engine {
         own.or_else(inherited).unwrap_or(0)
     }
 
-    /// Starts the wrap-up of an idle agent, after a call that no queue has offered.
+    /// Starts wrap-up for an idle agent after a call that did not come from a queue.
     pub(crate) fn begin_wrap_up(&mut self, key: &TenantKey<AgentId>, last: LastTalk) {
         let until = last.wrap_up_ends_at();
-        // The time so far does not belong to the queue of the last caller.
+        // Account for the elapsed time first, so that it is not attributed to the last call's queue.
         self.count_agent_time(key);
         let Some(agent) = self.state.agents.get_mut(key) else {
             return;
@@ -162,7 +162,8 @@ impl Engine {
         }
     }
 
-    /// Has an agent's required fields checked later in this command. The talk is copied, as another may replace it.
+    /// Schedules a check of the agent's required fields for later in this command. Clones the last call, since another
+    /// may replace it before then.
     pub(crate) fn mark_fields_pending(&mut self, key: &TenantKey<AgentId>) {
         let last = self.last_talk_of(key);
         if let Some(last) = last.filter(|last| !last.missing_fields.is_empty()) {
@@ -170,8 +171,8 @@ impl Engine {
         }
     }
 
-    /// Ends the wrap-up of an agent. A pause that was to follow begins. Nothing changes if it is over: its time
-    /// may have passed just now.
+    /// Ends an agent's wrap-up, which starts any pending pause. A no-op outside wrap-up, since it may just have timed
+    /// out.
     pub(crate) fn end_wrap_up(&mut self, key: &TenantKey<AgentId>) -> Result<(), Rejection> {
         self.check_can_end_wrap_up(key)?;
         let now = self.state.meta.now;
@@ -187,7 +188,7 @@ impl Engine {
         Ok(())
     }
 
-    /// If wrap-up has ended while an outcome was missing, the record says that none was given.
+    /// Records `NONE_GIVEN` if wrap-up ended without a required outcome.
     pub(crate) fn record_missing_outcome(&mut self, key: &TenantKey<AgentId>) {
         self.mark_fields_pending(key);
         self.mark_draft_pending(key);
@@ -213,7 +214,7 @@ impl Engine {
         self.write_about(last.call, entry);
     }
 
-    /// An agent has an outcome for the last talk: wrap-up ends with its time, or now if that is over.
+    /// Sets the outcome of the agent's last call. A wrap-up that was waiting for it reverts to its normal timer.
     fn note_outcome(&mut self, key: &TenantKey<AgentId>, call: CallId, name: &str) {
         let Some(agent) = self.state.agents.get_mut(key) else {
             return;
@@ -224,7 +225,7 @@ impl Engine {
         };
         last.outcome = Some(name.to_owned());
         let was_awaited = std::mem::take(&mut last.awaits_outcome);
-        // Nobody can ask an answering machine.
+        // Required fields cannot be collected from an answering machine.
         if name == MACHINE_OUTCOME && !last.missing_fields.is_empty() {
             last.missing_fields.clear();
         } else if !was_awaited {
@@ -260,15 +261,14 @@ impl Engine {
         }
     }
 
-    /// The name under which the present writer is noted: the token's, or that of the agent who has
-    /// dialled a code.
+    /// The author to record: the token's name, or the agent who dialled a feature code.
     pub(crate) fn writer_name(&self, agent: Option<&AgentId>) -> String {
         let author = self.state.batch.author.clone();
         author.unwrap_or_else(|| agent.map(ToString::to_string).unwrap_or_default())
     }
 
-    /// Refuses somebody who is no agent and would write about a call that the tenant never had, or about
-    /// one whose record is deleted. The answer is the same for both.
+    /// Rejects a non-agent's annotation of a call that the tenant never had or whose CDR was deleted. Both cases get
+    /// the same rejection.
     pub(crate) fn check_action_call(
         &self,
         rows: &dyn Rows,
@@ -287,14 +287,14 @@ impl Engine {
         {
             self.check_call_outcome(rows, tenant, (*call, agent.as_ref()), outcome)?;
         }
-        // The talks of an agent are those of the agent's tenant: see `may_write`.
+        // An agent's own calls always belong to the agent's tenant; see `check_can_annotate`.
         if agent.is_some() {
             return Ok(());
         }
         self.check_call_exists(rows, tenant, *call)
     }
 
-    /// Refuses a call that the tenant never had, or whose record is deleted.
+    /// Rejects a call that the tenant never had or whose CDR was deleted.
     pub(crate) fn check_call_exists(&self, rows: &dyn Rows, tenant: &TenantId, call: CallId) -> Result<(), Rejection> {
         let live = self.state.calls.get(&call).map(|row| row.tenant == *tenant);
         let is_theirs =
@@ -302,8 +302,7 @@ impl Engine {
         if is_theirs { Ok(()) } else { Err(Rejection::NotFound(call.to_string())) }
     }
 
-    /// Refuses an agent who would write about the talk of somebody else. Others were asked for in
-    /// `Self::check_action_call`.
+    /// Rejects an agent's annotation of another agent's call. Non-agents are checked in `Self::check_annotated_call`.
     pub(crate) fn check_can_annotate(
         &self,
         tenant: &TenantId,
@@ -330,7 +329,7 @@ impl Engine {
         Err(Rejection::NotFound(format!("outcome \"{name}\" in the site")))
     }
 
-    /// The same for a call. A campaign call also has the built-in outcome for an answering machine.
+    /// Validates an outcome for a call. Campaign calls also accept the built-in answering machine outcome.
     pub(crate) fn check_call_outcome(
         &self,
         rows: &dyn Rows,
@@ -370,7 +369,7 @@ impl Engine {
             let is_theirs = key.0 == *tenant && last.is_some_and(|last| last.call == id);
             is_theirs.then(|| key.clone())
         };
-        // An outcome for the whole call is one for each agent who talked there.
+        // A call-level outcome applies to every agent who handled the call.
         let talked: Vec<TenantKey<AgentId>> = match own {
             Some(own) => vec![own],
             None => self.state.agents.iter().filter_map(of_call).collect(),
@@ -408,7 +407,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Notes the outcome that an agent has dialled: of the present talk, or else of the last one.
+    /// Records an outcome dialled by feature code, for the agent's current call or else the last one.
     pub(crate) fn dial_outcome(&mut self, key: &TenantKey<AgentId>, place: usize) -> Result<(), Rejection> {
         let (client, outcome) =
             self.outcome_at(key, place).ok_or_else(|| Rejection::NotFound(format!("outcome {place}")))?;
@@ -449,7 +448,7 @@ impl Engine {
         SummaryEntry::Note(TalkNote { by: self.writer_name(agent.as_ref()), agent, at: self.state.meta.now, text })
     }
 
-    /// Writes the note of an agent on a call. The notes of others stay.
+    /// Writes an author's note on a call. Other authors' notes are unaffected.
     pub(crate) fn write_note(
         &mut self,
         tenant: &TenantId,
@@ -468,7 +467,7 @@ impl Engine {
         if let Some(last) = last.filter(|last| last.call == id) {
             goes_on |= std::mem::replace(&mut last.has_note, true);
         }
-        // The trail has the beginning of a note, and not each of its words.
+        // The audit log records only the first save of a note.
         self.state.batch.is_continued = goes_on;
         self.write_about(id, note);
         Ok(())
@@ -489,7 +488,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Notes which way a talk took through a script of the site.
+    /// Records the path that a call took through an agent script.
     pub(crate) fn record_script_path(
         &mut self,
         tenant: &TenantId,
@@ -500,7 +499,7 @@ impl Engine {
         self.check_can_annotate(tenant, (id, agent.as_ref()))?;
         self.check_script_path(tenant, client, &guide, &answers)?;
         let live = self.state.calls.get(&id);
-        // The trail has the first answer, and not each further one.
+        // The audit log records only the first answer.
         self.state.batch.is_continued = live.is_some_and(|call| call.summary.has_script_path(agent.as_ref(), &guide));
         let way =
             AgentScriptPath { guide, answers, by: self.writer_name(agent.as_ref()), agent, at: self.state.meta.now };
@@ -531,7 +530,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Writes something about a call: into its row, or into its record once that is written.
+    /// Adds a summary entry to the call's row, or to its CDR if that has already been written.
     pub(super) fn write_about(&mut self, id: CallId, entry: SummaryEntry) {
         let is_live = self.state.calls.get(&id).is_some_and(|call| !call.recorded);
         if !is_live {
@@ -559,7 +558,7 @@ impl Engine {
         }
     }
 
-    /// Notes that an outcome was chosen, which may open a case.
+    /// Schedules a case to be opened if the chosen outcome calls for one.
     fn outcome_opens(
         &mut self,
         tenant: &TenantId,
@@ -575,7 +574,7 @@ impl Engine {
         }
     }
 
-    /// Notes that an agent may have left a talk. A draft about it is written at the end of the command.
+    /// Flags that the agent may have left a call. If so, the draft is committed at the end of the command.
     pub(crate) fn mark_draft_pending(&mut self, key: &TenantKey<AgentId>) {
         let agent = self.state.agents.get(key);
         if agent.is_some_and(|agent| agent.workplace.draft.is_some()) {
@@ -584,7 +583,7 @@ impl Engine {
     }
 }
 
-/// Refuses a text that is too long, or that has other control characters than new lines and tabs.
+/// Rejects text that is too long or contains control characters other than newline and tab.
 pub(crate) fn check_text(what: &str, text: &str, most: usize) -> Result<(), Rejection> {
     if text.len() > most {
         let bytes = text.len();

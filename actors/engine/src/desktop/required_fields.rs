@@ -1,4 +1,4 @@
-//! Required customer fields at wrap-up. They prolong it as a forced outcome does.
+//! Required customer fields at wrap-up. Like a required outcome, they extend wrap-up.
 //!
 //! Invariant: after wrap-up, the customer has every required field, or the call has a skip reason.
 
@@ -19,14 +19,15 @@ fn talk_in(agent: &AgentRow, call: CallId) -> Option<&LastTalk> {
 }
 
 impl Engine {
-    /// A customer may change with this command, so the agents who await fields are checked again.
+    /// Rechecks all agents with missing fields, since this command may change a customer.
     pub(crate) fn recheck_required_fields(&mut self) {
         for key in self.state.agents.keys_if(|_, agent| !agent.missing_fields().is_empty()) {
             self.mark_fields_pending(&key);
         }
     }
 
-    /// Compares the pending talks with their customers. True if there were any, since an agent may be free now.
+    /// Checks the pending calls against their customer records. Returns true if there were any, since an agent may have
+    /// become available.
     pub(crate) fn settle_required_fields(&mut self, rows: &dyn Rows) -> bool {
         let pending = std::mem::take(&mut self.state.batch.required_fields);
         for ((key, call), copy) in &pending {
@@ -43,7 +44,7 @@ impl Engine {
         !pending.is_empty()
     }
 
-    /// Records why the fields that are still missing were skipped. Repeating it changes nothing.
+    /// Records why the missing fields were skipped. Idempotent.
     pub(crate) fn skip_required_fields(
         &mut self,
         key: &TenantKey<AgentId>,
@@ -73,7 +74,8 @@ impl Engine {
         Ok(())
     }
 
-    /// An unidentified caller has none of the fields. A field that has left the site is no longer required.
+    /// The required fields that are still unset: all of them for an unidentified caller. Fields removed from the site
+    /// are no longer required.
     fn unset_fields(&self, rows: &dyn Rows, tenant: &TenantId, talk: &LastTalk) -> Vec<String> {
         let customer = talk.customer.as_ref().and_then(|id| read_customer(rows, tenant, id));
         talk.missing_fields

@@ -1,6 +1,6 @@
-//! Calls of agents that nobody has answered: the agent's screen says why, since a phone may be silent about it.
+//! Unanswered calls placed by agents. The desktop shows the cause, since the phone may not.
 //!
-//! Invariant: no number is kept here. The screen knows whom the agent has called.
+//! Invariant: no number is stored here. The desktop already knows which number was dialled.
 
 use strowger_model::call::{Cause, Disposition, LegRole, LegRow};
 use strowger_model::desktop::session::UnansweredCall;
@@ -10,14 +10,14 @@ use strowger_state::State;
 use crate::Engine;
 
 impl Engine {
-    /// A call is about to end like this. If an agent has made it, and nobody has answered, the agent is told why.
+    /// Reports the cause to the calling agent if a call is about to end unanswered.
     pub(crate) fn report_unanswered_call(&mut self, id: CallId, ending: (Disposition, Cause)) {
         let Some(call) = self.state.calls.get(&id) else {
             return;
         };
         let ending = call.ending.unwrap_or(ending);
         let is_vain = match ending.0 {
-            // With this cause, somebody has ended the call by hand.
+            // `REMOVED` means that the call was ended manually.
             Disposition::Rejected => ending.1 != Cause::REMOVED,
             Disposition::Busy | Disposition::NoAnswer | Disposition::Failed => true,
             Disposition::Answered
@@ -27,7 +27,7 @@ impl Engine {
             | Disposition::SelfService
             | Disposition::NodeLost => false,
         };
-        // The customer of a callback is called for an agent who listens.
+        // In a callback, the agent answers first and waits while the customer is dialled.
         let calls = |leg: &&LegRow| match &leg.role {
             LegRole::Caller => leg.is_live() && call.callback.is_none(),
             LegRole::Agent(_) => leg.answered_at.is_some() && call.callback.is_some(),

@@ -1,7 +1,7 @@
-//! The end of the work on a talk: outcome, note, answer to the offer, case and next call in one commit, and then the
-//! agent is free.
+//! Wrap-up submission: outcome, note, offer result, case and follow-up call in one commit, after which the agent is
+//! available.
 //!
-//! Everything is checked before anything is written, so that a part which is refused leaves nothing behind.
+//! Everything is validated before anything is written, so a rejection has no partial effects.
 
 mod draft;
 pub(crate) mod next_call;
@@ -19,7 +19,7 @@ use crate::Engine;
 use crate::desktop::wrap_up::next_call::link_to_call;
 
 impl Engine {
-    /// Writes all that an agent has to say about a talk, or nothing.
+    /// Applies an agent's wrap-up submission atomically.
     pub(crate) fn submit_wrap_up(
         &mut self,
         rows: &mut dyn Rows,
@@ -39,7 +39,7 @@ impl Engine {
         let next = next.map(|wish| self.plan_next_call(rows, tenant, (end.call, wish)));
         let next = next.transpose()?;
 
-        // From here on nothing is refused.
+        // Validation is complete; nothing below is rejected.
         self.supersede_draft(tenant, &talk, (case.is_some(), next.is_some()));
         let reply = match case {
             Some(planned) => {
@@ -60,6 +60,7 @@ impl Engine {
         }
         if let Some(note) = end.note {
             self.write_note(tenant, talk, note)?;
+            // `write_note` skips the audit log for a repeated save, but a submission is always audited.
             self.state.batch.is_continued = false;
         }
         if let Some(agent) = end.agent.filter(|_| end.is_done) {
@@ -89,6 +90,7 @@ impl Engine {
             let key = (tenant.clone(), agent);
             let last = self.last_talk_of(&key);
             let is_last = last.is_some_and(|last| last.call == end.call);
+            // An outcome in this submission meets the requirement, although it is not written yet.
             if end.outcome.is_none() || !is_last {
                 self.check_can_end_wrap_up(&key)?;
             } else if end.outcome.as_deref() != Some(MACHINE_OUTCOME) {
@@ -98,8 +100,8 @@ impl Engine {
         Ok(())
     }
 
-    /// Adds to the records of calls that are over what was written about them with this command. They
-    /// and the contacts of their customers are there by now.
+    /// Applies this command's late summary entries to the CDRs of ended calls. The CDRs and their customer interactions
+    /// exist by this point.
     pub(crate) fn update_cdr_summaries(&mut self, rows: &mut dyn Rows) {
         for (id, mut entry) in std::mem::take(&mut self.state.batch.written_later) {
             if let SummaryEntry::Outcome(outcome) = &mut entry
@@ -120,7 +122,7 @@ impl Engine {
                     (cdr.clone(), before, is_other)
                 }
                 None => {
-                    // The person was erased while the agent was writing about the call.
+                    // Drop personal data if the data subject was erased while the agent was still typing.
                     let is_personal = matches!(entry, SummaryEntry::Note(_) | SummaryEntry::Guide(_));
                     let is_too_late = |cdr: &CdrRow| cdr.is_erased && is_personal;
                     let cdr = read_cdr(rows, id).filter(|cdr| !is_too_late(cdr));

@@ -1,6 +1,6 @@
-//! An extension has called an emergency service. The service may call back, for an hour: then the phones of the
-//! extension ring whatever it has set, and no mailbox takes the call. [`emergency`](crate::emergency::preemption) dials these
-//! calls.
+//! The emergency callback window. For an hour after an extension calls an emergency service, a return call rings its
+//! phones regardless of its settings and never goes to voicemail. [`emergency`](crate::emergency::preemption) dials the
+//! emergency calls.
 
 use strowger_model::call::Emergency;
 use strowger_model::call::stage::Stage;
@@ -37,7 +37,7 @@ impl Engine {
         Some((call.tenant.clone(), call.from.extension.clone()?))
     }
 
-    /// The emergency service may call back: the phones of the caller ring then, whatever was set.
+    /// Opens the callback window, and clears DND and forwarding so that a callback rings the caller's phones.
     pub(crate) fn open_emergency_window(&mut self, key: &TenantKey<Extension>) {
         if let Some(mut row) = self.state.forwarding.get(key).cloned() {
             (row.do_not_disturb, row.always, row.busy) = (false, None, None);
@@ -49,10 +49,11 @@ impl Engine {
 
     pub(crate) fn emergency_call_ended(&mut self, key: TenantKey<Extension>) {
         let now = self.state.meta.now;
+        // Restart the callback window, so that a long emergency call does not use it up.
         self.usage_row(&key).emergency_at = Some(now);
     }
 
-    /// True for a call that may be that of the service: one from outside.
+    /// Whether the call may be the emergency service calling back: any trunk call during the window.
     pub(crate) fn may_be_emergency_callback(&self, id: CallId, key: &TenantKey<Extension>) -> bool {
         let party = self.state.calls.get(&id).map(|call| self.served_party(call));
         let is_outside = party.is_some_and(|party| party.trunk.is_some());

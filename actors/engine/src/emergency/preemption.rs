@@ -1,24 +1,22 @@
-//! Emergency calls: any trunk may take them, and other calls end where they need the room.
+//! Emergency call routing and preemption.
 //!
-//! An emergency call passes the bounds of other calls. It is sent over the trunks of the route that
-//! was dialled, then over any other; an attempt that fails is followed by the next way, and after
-//! the last by the first again, after a pause that grows. Where every trunk is full, the youngest
-//! other call of one ends.
-//! The emergency call takes its channel as soon as that is free, so that the far end does not
-//! refuse it for want of one, and after [`limits::EMERGENCY_WAIT_MS`] in any case. Where a service
-//! address has no port left for its audio, the youngest other call there ends in the same way.
+//! Emergency calls bypass the normal limits. They try the trunks of the dialled route first, then all others. A failed
+//! attempt moves on to the next destination, and each new round starts after an exponential backoff. If every trunk is
+//! full, the newest ordinary call on one of them is preempted. The emergency call waits for that channel to be
+//! released, so that the far end does not reject it for lack of one, but at most [`limits::EMERGENCY_WAIT_MS`]. If a
+//! service address has run out of RTP ports, its newest ordinary call is preempted in the same way.
 //!
-//! No emergency call is refused here, but one stolen password must not end the calls of the whole house. So only
-//! the first few live emergency calls of an extension may end other calls, and that not often. Further ones take what
-//! is free, and where a trunk has nothing but emergency calls, those that nobody has answered make room for others. A
-//! fixed device is known by a source address that can be forged, so all devices of a company share one such allowance,
-//! and so do all callers over one trunk.
+//! No emergency call is rejected here, but one stolen password must not be able to drop every call on the site. So only
+//! an extension's first few live emergency calls may preempt, and preemptions are rate-limited. Further calls use free
+//! channels only, and on a trunk that carries nothing but emergency calls, the unanswered ones among them can be
+//! preempted. A fixed device is identified by a source address that can be spoofed, so all of a tenant's devices share
+//! one budget, as do all callers on one trunk.
 //!
-//! Nor may a stolen password occupy everybody who answers at the service: beyond
-//! [`limits::EMERGENCY_CALLS_OUT`], the calls of an extension go out one after the other.
+//! Nor may a stolen password tie up all of the service's call takers: beyond [`limits::EMERGENCY_CALLS_OUT`], an
+//! extension's calls are dialled one at a time.
 //!
-//! After every command the state looks at the emergency calls that have to be dialled, so one place
-//! decides what is done next, whatever happened to their legs.
+//! Undialled emergency calls are reconciled after every command, so the next step is decided in one place, whatever
+//! happened to their legs.
 
 use strowger_model::call::{CallRow, Cause, Disposition, LegRole, LegRow, LegTarget, ObservedLegState};
 use strowger_model::deadline::Deadline;
@@ -38,12 +36,11 @@ const PORTS_OF_CALL: usize = 2;
 
 struct Way {
     trunk: TrunkName,
-    /// The destination as the site names it.
+    /// The destination as configured in the site.
     host: String,
     uri: String,
-    /// How often this call has tried it.
+    /// Attempts made by this call.
     tries: usize,
-    /// An attempt is under way.
     is_tried_now: bool,
 }
 
@@ -66,7 +63,7 @@ impl Engine {
         }
     }
 
-    /// Sends an emergency call out over the way tried least, or makes room for it there.
+    /// Dials the least-tried destination of an emergency call, preempting another call if necessary.
     pub(crate) fn dial_emergency(&mut self, id: CallId) {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get(&id) else {
@@ -95,14 +92,14 @@ impl Engine {
         let Some(least) = ways.iter().map(|way| way.tries).min() else {
             return self.callee_legs_failed(id);
         };
-        // Room that was made is used at once.
+        // After a preemption, dial without backoff.
         let begins_again = least > 0 && cleared_at.is_none() && ways.iter().all(|way| way.tries == least);
         let again = last.map(|last| last.plus(pause_after(least)));
         if let Some(again) = again.filter(|again| begins_again && *again > now) {
-            // Every way has failed: the next round begins a little later.
+            // Every destination has failed, so back off before the next round.
             return self.dial_again(id, again);
         }
-        // Destinations that ring, or have not answered yet, are not called a second time.
+        // Skip destinations with an attempt in progress.
         ways.retain(|way| way.tries == least && !way.is_tried_now);
         self.rank_ways(&site, call, &number, &mut ways);
         let is_free = |way: &&Way| {
@@ -117,7 +114,7 @@ impl Engine {
             match cleared_at {
                 None if self.end_others(id, |engine| engine.end_youngest_on(id, &trunk)) => return,
                 Some(cleared) if cleared.plus(limits::EMERGENCY_WAIT_MS) > now => return,
-                // There is no room yet: the far end decides whether to take the call.
+                // Still no free channel: dial anyway and let the far end decide.
                 _ => {}
             }
         }
@@ -126,6 +123,7 @@ impl Engine {
         let leg = self.add_leg(id, LegRole::Trunk(trunk.1.clone(), number), target);
         let call = self.state.calls.get_mut(&id);
         if let Some(emergency) = call.and_then(|call| call.emergency.as_mut()) {
+            // If this attempt fails, the next one may need a preemption of its own.
             emergency.cleared_at = None;
         }
         self.seize_channel(&site, &trunk, leg);
@@ -147,10 +145,11 @@ impl Engine {
                 ways.retain(|way| rank(way) != TrunkRank::Tie);
             }
         }
+        // The sort is stable, so the preference order holds within each group.
         ways.sort_by_key(is_down);
     }
 
-    /// An emergency call is dialled at this time, and not before.
+    /// Defers the next attempt of an emergency call until `at`.
     fn dial_again(&mut self, id: CallId, at: TimeMs) {
         let call = self.state.calls.get_mut(&id);
         if let Some(emergency) = call.and_then(|call| call.emergency.as_mut()) {
@@ -159,7 +158,7 @@ impl Engine {
         self.state.set_deadline(at, Deadline::Call(id));
     }
 
-    /// True while so many emergency calls of the same extension have gone out that this one waits for their end.
+    /// Whether the call must wait because its extension has too many emergency calls in progress.
     fn waits_for_own(&self, call: &CallRow) -> bool {
         let Some(extension) = call.from.extension.clone() else {
             return false;
@@ -174,8 +173,7 @@ impl Engine {
         out >= limits::EMERGENCY_CALLS_OUT && !self.has_emergency_precedence(call)
     }
 
-    /// Lets the oldest attempts go that have failed, so that the row of a call has its bound however
-    /// long the caller waits.
+    /// Drops the oldest failed attempts, so that the call's row stays bounded however long the caller waits.
     fn forget_attempts(&mut self, id: CallId) {
         let legs = self.state.calls.get(&id).map_or(0, |call| call.legs.len());
         let mut excess = (legs + 1).saturating_sub(limits::LEGS_PER_CALL);
@@ -192,7 +190,7 @@ impl Engine {
         }
     }
 
-    /// Ends other calls by `end`, if this emergency call may do that. True when it has.
+    /// Runs `preempt` if the call has precedence and preemption budget left. Returns true if a call was preempted.
     fn end_others(&mut self, id: CallId, end: impl FnOnce(&mut Self) -> bool) -> bool {
         let call = self.state.calls.get(&id);
         let call = call.filter(|call| self.has_emergency_precedence(call));
@@ -220,8 +218,7 @@ impl Engine {
         true
     }
 
-    /// How often emergency calls of an extension have ended other calls within the hour; for a fixed device, those
-    /// of all such devices.
+    /// An extension's preemptions in the last hour. Fixed devices share one count per tenant.
     fn cleared_for(&self, key: &TenantKey<Extension>) -> u32 {
         let is_device = self.is_fixed_device(key);
         let shares = |other: &TenantKey<Extension>| {
@@ -232,13 +229,13 @@ impl Engine {
         cleared.sum()
     }
 
-    /// Ends the youngest other calls at the address of an emergency call, until both of its legs
-    /// can have ports; false when there is none.
+    /// Preempts the newest calls on an emergency call's service address until ports are free for both its legs. Returns
+    /// false if there was none to preempt.
     fn free_ports(&mut self, id: CallId) -> bool {
         let Some(address) = self.state.calls.get(&id).map(|call| call.address) else {
             return false;
         };
-        // A leg that is not answered may have no ports either.
+        // An unanswered leg may not hold any ports.
         let ports = |call: &CallRow| {
             let legs = call.legs.iter().filter(|leg| leg.seen == ObservedLegState::Answered);
             legs.count()
@@ -254,7 +251,7 @@ impl Engine {
         freed > 0
     }
 
-    /// Ends the youngest call over a trunk that may be ended; false when there is none.
+    /// Preempts the newest eligible call on a trunk. Returns false if there is none.
     fn end_youngest_on(&mut self, id: CallId, trunk: &TenantKey<TrunkName>) -> bool {
         let is_on_trunk = |call: &CallRow| {
             let mut legs = call.legs.iter().filter(|leg| leg.is_live());
@@ -264,10 +261,9 @@ impl Engine {
         ended.is_some()
     }
 
-    /// Ends the youngest of these calls that is no emergency, or else the youngest emergency call without
-    /// precedence: otherwise somebody with a stolen password could fill a trunk with them. Nobody is cut off who talks
-    /// with an emergency service. The event says which trunk or address has room then. `None` when there is no such
-    /// call.
+    /// Preempts the newest matching ordinary call, or else the newest emergency call without precedence, since a stolen
+    /// password could otherwise fill a trunk with those. Answered emergency calls are never preempted. The event names
+    /// the freed trunk or address. Returns `None` if no call is eligible.
     fn end_youngest(
         &mut self,
         id: CallId,
@@ -276,7 +272,7 @@ impl Engine {
     ) -> Option<CallId> {
         let now = self.state.meta.now;
         let is_meant = &is_meant;
-        // Ids rise with the log.
+        // Call IDs increase with the log index, so the newest call comes first.
         let others = || {
             let calls = self.state.calls.values().rev();
             calls.filter(move |call| call.id != id && !call.is_over() && is_meant(call))
@@ -302,7 +298,7 @@ impl Engine {
     }
 }
 
-/// Pause after so many rounds over every way, ms.
+/// Backoff in ms after `rounds` full rounds of attempts.
 fn pause_after(rounds: usize) -> u64 {
     let doublings = u32::try_from(rounds.saturating_sub(1)).unwrap_or(u32::MAX);
     let factor = 2_u64.saturating_pow(doublings);
@@ -310,16 +306,14 @@ fn pause_after(rounds: usize) -> u64 {
     pause.min(limits::EMERGENCY_AGAIN_MAX_MS)
 }
 
-/// True when the last attempt of an emergency call was never sent, because its node had no port for
-/// the audio.
+/// Whether the last attempt was never sent because its node had no free RTP port.
 fn lacks_ports(call: &CallRow) -> bool {
     let attempts = call.legs.iter().filter(|leg| leg.target.is_some());
     let last = attempts.max_by_key(|leg| leg.id);
     last.is_some_and(|leg| leg.cause == Some(Cause::CONGESTION) && leg.sip_call_id.is_empty())
 }
 
-/// Every way out of a site for an emergency call: over the trunks of the route that was dialled
-/// first, then over the others.
+/// All destinations for an emergency call: the trunks of the dialled route first, then the others.
 fn ways_out(site: &Site, call: &CallRow, number: &str) -> Vec<Way> {
     let route = site.emergency_route(call.from.extension.as_ref(), &call.to, number);
     let first = route.map(|route| weighted_order(&route.trunks, call.id.0));
@@ -329,7 +323,7 @@ fn ways_out(site: &Site, call: &CallRow, number: &str) -> Vec<Way> {
             trunks.push(name);
         }
     }
-    // Not back to the exchange that has sent the call here.
+    // Never route the call back over the trunk it arrived on.
     trunks.retain(|name| Some(*name) != call.from.trunk.as_ref());
     let mut ways = Vec::new();
     for name in trunks {
@@ -338,7 +332,7 @@ fn ways_out(site: &Site, call: &CallRow, number: &str) -> Vec<Way> {
         };
         for host in weighted_order(&spec.destinations, call.id.0) {
             let uri = uri_at(host, number);
-            // A host with further addresses has not had its whole turn yet.
+            // An attempt does not count while the host has more addresses to try.
             let tried = |leg: &&LegRow| {
                 let target = leg.target.as_ref();
                 leg.other_than.is_none()

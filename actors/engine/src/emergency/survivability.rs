@@ -1,7 +1,7 @@
 //! Emergency calls without quorum.
 //!
-//! A node that is cut off runs a private copy of the state machine, seeded by `State::survivability_rows`, so that
-//! emergency routing has one implementation. Only the CDRs of its calls come back to the replicated state.
+//! A partitioned node runs a private copy of the state machine, seeded by `State::survivability_rows`, so that
+//! emergency routing has one implementation. Only the CDRs of its calls are merged back into the replicated state.
 
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::command::Reply;
@@ -26,6 +26,7 @@ impl Engine {
         let site = self.site(&cdr.tenant).cloned();
         if let Some(service) = site.as_ref().and_then(|site| emergency_service(site, &cdr.to)) {
             self.event("call.emergency", call, [("service", Value::from(service))]);
+            // Only the CDR is merged from the private state machine, so the callback window must be opened again here.
             if cdr.direction == Direction::Out {
                 self.open_emergency_window(&(cdr.tenant.clone(), cdr.from.as_str().into()));
             }
@@ -41,6 +42,7 @@ impl Engine {
         for (address, node) in pins.collect::<Vec<_>>() {
             let address = self.placement_lead(address);
             let row = self.state.addresses.get(&address).filter(|row| !row.barred.contains_key(&node));
+            // If the current holder has pinned the address too, a move would drop its emergency call.
             if let Some(holder) = row.and_then(|row| row.holder)
                 && !self.is_pinned(address)
             {

@@ -49,7 +49,7 @@ impl Engine {
         for (tenant, account, from) in lines {
             self.dispatch_fax_line(rows, (&tenant, &account), from);
         }
-        // Calls that failed at once.
+        // Settle the calls that failed immediately.
         self.settle_fax_calls(rows);
     }
 
@@ -76,7 +76,7 @@ impl Engine {
         };
         fax.1.content.headers.extend(details);
         match error {
-            // However late it comes, success ends the retries.
+            // A success stops the retries, even if it is reported late.
             None => self.set_fax_status(rows, fax, (MessageStatus::Sent, None), None),
             Some(error) if is_current(&fax.1, attempt) => {
                 fax.1.content.headers.insert(header::FAILURES.to_owned(), (attempt.failures + 1).to_string());
@@ -144,11 +144,11 @@ impl Engine {
                     live.push(id);
                     self.dial_fax(rows, fax, anchor);
                 }
-                // The end of a call frees a channel, and runs this again.
+                // Dispatch runs again when a call ends and frees a channel.
                 (false, _, _, Some(_)) => continue,
                 (false, _, _, None) => {}
             }
-            // More may be due than one batch, or than the calls that failed at once.
+            // More faxes may be due: beyond this batch, or behind calls that failed immediately.
             self.state.set_deadline(now.plus(1_000), Deadline::Fax);
         }
     }

@@ -1,4 +1,4 @@
-//! Rules of fax lines.
+//! Fax line rules.
 
 mod dispatch;
 mod stages;

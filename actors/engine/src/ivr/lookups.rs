@@ -1,4 +1,4 @@
-//! Secrets for the hosts where the exchange looks something up, or copies it.
+//! Secrets for lookup and CRM sync hosts.
 
 use strowger_model::keys::lookup_secret;
 use strowger_model::site::Site;
@@ -7,7 +7,7 @@ use crate::Engine;
 use crate::cluster::nodes::RemovalMode;
 
 impl Engine {
-    /// Forgets the secrets for hosts that leave with a change of the site.
+    /// Deletes the host secrets that a site change invalidates.
     pub(crate) fn reconcile_lookup_secrets(&mut self, before: Option<&Site>, site: &Site, leaving: RemovalMode) {
         let before = before.map(Site::hosts_with_secret).unwrap_or_default();
         let hosts = site.hosts_with_secret();
@@ -15,7 +15,7 @@ impl Engine {
             let new = hosts.get(name);
             let is_void = match leaving {
                 RemovalMode::Forgotten => new.is_none(),
-                // The secret in force must not go to another host. That of a version that returns comes with the
+                // The current secret must not be sent to a different host. A restored version's secret comes with the
                 // command.
                 RemovalMode::Kept => new.is_some_and(|new| new != old),
             };

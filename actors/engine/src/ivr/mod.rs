@@ -1,4 +1,4 @@
-//! IVR: the rules that `apply` runs.
+//! IVR state transitions.
 
 mod lookups;
 pub(crate) mod stages;

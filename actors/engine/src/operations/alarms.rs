@@ -1,4 +1,4 @@
-//! Alarm events: for conditions that nodes report about themselves, and for cluster-wide alarms.
+//! Alarm events, for per-node and cluster-wide alarms.
 
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::ids::NodeId;
@@ -11,7 +11,7 @@ use strowger_model::operations::quarantine::QUARANTINE_ALARM;
 use crate::Engine;
 
 impl Engine {
-    /// A node has reported its conditions. A condition that it reported before keeps its time.
+    /// Replaces a node's alarms. An alarm that was already raised keeps its start time.
     pub(crate) fn node_alarms_reported(&mut self, id: NodeId, incarnation: u64, told: Vec<NodeAlarm>) -> Reply {
         let now = self.state.meta.now;
         let Some(node) = self.state.nodes.get(&id) else {

@@ -1,4 +1,4 @@
-//! Rules of the dead-letter list: rejection and resending.
+//! The dead-letter list: records rejected deliveries and resends them.
 
 use strowger_model::call::cdr::read_cdr;
 use strowger_model::command::{Rejection, Reply};

@@ -11,7 +11,7 @@ use strowger_model::security::access::Author;
 use crate::Engine;
 
 impl Engine {
-    /// The reply to a step that must not be executed.
+    /// The reply to return instead of executing the step, if it was already journalled or the key is taken.
     pub(crate) fn replay_keyed_step(&self, rows: &dyn RowsRead, step: &KeyedStep) -> Option<Reply> {
         let row = IdempotencyRow::by_key(rows, &step.request.key)?;
         let taken = Reply::KeyTaken { index: self.state.meta.index };
@@ -79,7 +79,7 @@ impl Engine {
     }
 
     fn store_idempotency_row(&mut self, rows: &mut dyn Rows, mut row: IdempotencyRow) {
-        // The search of an erasure that overlaps the request may have passed this row already.
+        // An erasure that overlaps the request may already have scanned past this row.
         if self
             .state
             .erasures

@@ -1,4 +1,4 @@
-//! Stores job rows, and keeps their queues' summaries.
+//! Stores job rows and maintains the per-queue summaries.
 
 use strowger_model::encoding::decode_row;
 use strowger_model::ids::RecordingId;
@@ -79,7 +79,7 @@ impl Engine {
         }
     }
 
-    /// Notes a recording that expires before its transcription.
+    /// Fails the pending transcription job of a recording that is about to expire.
     pub(crate) fn note_untranscribed(&mut self, rows: &dyn Rows, id: RecordingId) {
         if let Some(endpoint) = TranscriptRow::read(rows, id).and_then(|row| row.pending_at) {
             self.state.batch.expired_jobs.push((QueueId::new(JobKind::Transcription, &endpoint), Job::new(id, id)));

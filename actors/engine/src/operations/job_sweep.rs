@@ -1,4 +1,4 @@
-//! The jobs' part of the retention sweep: undelivered work never expires without leaving a row.
+//! Job handling in the retention sweep: undelivered work never expires without leaving a row.
 
 use strowger_model::call::cdr::read_cdr;
 use strowger_model::crm::{WriteBack, keys};
@@ -19,7 +19,7 @@ use super::jobs::queues_on_disk;
 use crate::Engine;
 
 impl Engine {
-    /// Queues a job that has left its source, so that only `row` remembers it.
+    /// Queues a job that is no longer in its source, so that `row` is its only record.
     pub(crate) fn enqueue_detached_job(&mut self, rows: &mut dyn Rows, queue: &QueueId, mut row: JobRow) {
         row.is_detached = true;
         self.store_job(rows, &row);
@@ -93,7 +93,7 @@ impl Engine {
         Some(())
     }
 
-    /// Begins to turn the backlog of removed webhooks into dead letters. It must run before their cursors are deleted.
+    /// Starts converting the backlog of removed webhooks into dead letters. Must run before their cursors are deleted.
     pub(crate) fn retire_webhooks(&mut self, rows: &mut dyn Rows, before: Option<&Site>, site: &Site) {
         let Some(before) = before.filter(|_| self.has_level(3)) else {
             return;
@@ -112,7 +112,7 @@ impl Engine {
         self.review_orphaned_jobs(rows);
     }
 
-    /// Takes as many events as the sweep deletes, so that it stays ahead. True if more are left.
+    /// Drains as many events as the retention sweep deletes, to stay ahead of it. Returns true if more remain.
     fn drain_removed_webhook(&mut self, rows: &mut dyn Rows, site: &Site, queue: &QueueId) -> bool {
         let Some(mut backlog) = self.job_queue(queue).removed_webhook.take() else {
             return false;

@@ -1,4 +1,4 @@
-//! Operations: the rules that `apply` runs.
+//! State transitions for alarms, jobs, retention and restores.
 
 mod alarms;
 mod dead_letters;

@@ -1,4 +1,4 @@
-//! How far the duties have come that one node carries out for all.
+//! Progress cursors of cluster jobs, which one node runs for the whole cluster.
 
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::ids::NodeId;
@@ -14,8 +14,8 @@ use crate::Engine;
 use crate::cluster::nodes::RemovalMode;
 
 impl Engine {
-    /// A duty has come further. One that the site does not have any more is refused, and progress never
-    /// goes back: the node that reports it may not lead any more.
+    /// Advances a job's cursor. Jobs that are no longer configured are rejected. The cursor never moves backwards,
+    /// because the reporting node may no longer be the leader.
     pub(crate) fn advance_job(&mut self, rows: &dyn Rows, row: JobCursor) -> Reply {
         let site = self.site(&row.tenant);
         if !site.is_some_and(|site| site_jobs(site).any(|duty| duty == row.duty)) {
@@ -38,7 +38,7 @@ impl Engine {
         Reply::Done
     }
 
-    /// True for a report period that the cursor has passed, so that only its row remembers it.
+    /// Whether the cursor has passed a report period, so that its row is the only record of it.
     pub(crate) fn is_overtaken_report(&self, row: &JobRow) -> bool {
         let report = ClusterJob::Report(row.queue.target.as_str().into());
         let end: u64 = row.status.job.item.parse().unwrap_or(u64::MAX);
@@ -46,8 +46,8 @@ impl Engine {
             && self.state.progress.values().any(|cursor| cursor.duty == report && cursor.done >= end)
     }
 
-    /// A site is put in force. New duties begin now: no report covers the time before, and no event of
-    /// the past is sent. The secrets of webhooks leave with them.
+    /// Reconciles the cursors with a newly applied site. New jobs start now, so no report covers earlier time and no
+    /// past event is sent. Secrets of removed webhooks are deleted.
     pub(crate) fn reconcile_jobs(&mut self, before: Option<&Site>, site: &Site, leaving: RemovalMode) {
         let tenant = &site.tenant;
         let left = before.into_iter().flat_map(|before| before.webhooks.keys());
@@ -69,7 +69,7 @@ impl Engine {
         }
     }
 
-    /// The cluster was founded from a backup: its log counts anew, and no event from before is sent.
+    /// Resets webhook cursors after a restore: the log index starts over, and no earlier event is sent.
     pub(crate) fn reset_jobs_after_restore(&mut self) {
         let index = self.state.meta.index;
         let sends = |row: &JobCursor| matches!(row.duty, ClusterJob::Webhook(_));

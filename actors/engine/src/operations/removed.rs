@@ -1,7 +1,7 @@
-//! Site changes destroy no user data: rows of removed objects are retained, and return with a rollback.
+//! Site changes destroy no user data: rows of removed objects are retained, and a rollback restores them.
 //!
-//! CDRs, recordings, customers, cases, campaign lists and statistics need nothing here, because no site
-//! change touches them.
+//! CDRs, recordings, customers, cases, campaign lists and statistics need nothing here, because no site change touches
+//! them.
 
 use strowger_model::deadline::Deadline;
 use strowger_model::ids::{Extension, TenantId};
@@ -52,7 +52,7 @@ impl Engine {
         }
     }
 
-    /// Takes the voicemail, forwarding and portal logins of a name that has changed hands out of use.
+    /// Retires the voicemail, forwarding and portal logins of a name that has been reassigned.
     pub(crate) fn retain_handed_over(&mut self, tenant: &TenantId, handover: NameHandover<'_>, removal: Removal) {
         let messages: Vec<_> = self.handed_over_voicemails(tenant, handover).map(VoicemailRow::key).collect();
         for key in messages {
@@ -96,7 +96,7 @@ impl Engine {
     }
 
     fn retain_row(&mut self, tenant: &TenantId, removal: Removal, content: RemovedContent) {
-        // Not minted: one entry mints fewer ids than a large site has rows.
+        // Does not use `mint_id`: a large site has more rows than one entry can mint IDs.
         let id = self.state.removed.keys().next_back().map_or(1, |last| last + 1);
         self.state.removed.insert(RemovedRow { id, tenant: tenant.clone(), removal, content });
     }
@@ -127,7 +127,7 @@ impl Engine {
             RemovedContent::Progress(row) => self.state.progress.insert(row),
             RemovedContent::Hours(row) => self.state.hours.insert(row),
             RemovedContent::VoicemailPin(row) => {
-                // A PIN that the same owner has set since then stays.
+                // A PIN that the same owner has set since takes precedence.
                 let key = (row.tenant.clone(), row.extension.clone());
                 self.state.voicemail_pins.get_or_insert_with(&key, || row);
             }
@@ -164,7 +164,7 @@ impl Engine {
         }
     }
 
-    /// After a restore the cluster has new keys and a new log, so sealed passwords and positions are void.
+    /// After a restore the cluster has new keys and a new log, so encrypted passwords and log positions are invalid.
     pub(crate) fn reset_removed_after_restore(&mut self) {
         for id in self.state.removed.keys().copied().collect::<Vec<_>>() {
             match self.state.removed.get_mut(&id).map(|row| &mut row.content) {

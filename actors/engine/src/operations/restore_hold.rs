@@ -64,7 +64,7 @@ impl Engine {
         }
         let index = self.state.meta.index;
         self.state.meta.restore_hold = RestoreHold { at, index, work, paused };
-        // A resting callback takes no turn in its queue, and `callback_due` does not wake a held one.
+        // A callback in `RetryWait` is not offered by its queue, and `callback_due` does not wake a held one.
         let until = self.state.meta.now;
         for row in self.state.callbacks.iter_mut_if(|row| row.state == CallbackState::Waiting) {
             row.state = CallbackState::Resting { until };

@@ -1,5 +1,5 @@
-//! The retention sweep: deletes expired rows as their tables declare, in batches so small that call control does not
-//! wait. The log decides when it runs, so every node deletes the same rows.
+//! The retention sweep: deletes expired rows according to each table's policy, in batches small enough not to delay
+//! call control. It is driven by the log, so every node deletes the same rows.
 
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::crm::keys;
@@ -68,7 +68,7 @@ impl Engine {
         let (mut room, mut advances) = (batch_size(table), declared.is_append_only());
         let after = self.state.pruned.tables.get(&table).cloned();
         for (key, value) in scan_all(rows, table, Vec::new(), after) {
-            // Only events are deleted although they are unreadable.
+            // Unreadable rows are deleted only from the event table.
             match declared.age(self, &key, &value).or((table == Table::Event).then_some(Age::Expired)) {
                 None | Some(Age::Young) => return false,
                 Some(_) if room == 0 => return true,
@@ -85,7 +85,7 @@ impl Engine {
                     room -= 1;
                 }
             }
-            // Sealed levels look beyond a full batch only for recordings.
+            // At sealed levels, only the recording table is scanned past a full batch.
             if room == 0 && table != Table::Recording {
                 return true;
             }
@@ -138,7 +138,7 @@ impl Engine {
                 match task_keys::id_of(&key).and_then(|id| read_task(rows, tenant, id)) {
                     Some(task) if self.retain_suppression(rows, &task, kept_ms) => {}
                     Some(task) => old.push((Table::Task, task_keys::task(tenant, task.id))),
-                    // A dangling entry would be found again and again.
+                    // Otherwise every sweep would find the dangling entry again.
                     None => old.push((Table::TaskIndex, key)),
                 }
             }

@@ -1,5 +1,5 @@
-//! Bookkeeping for the abandon limit: a surplus call holds its part of the allowance from the commit that dials it until
-//! it reaches an agent or is counted, with its CDR.
+//! Accounting for the abandon limit: a surplus (overdialled) call reserves part of the abandon budget from the commit
+//! that dials it until it reaches an agent or is counted with its CDR.
 
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::{CallRow, Disposition, LegRole};
@@ -13,7 +13,7 @@ use strowger_state::store::read_row;
 use crate::Engine;
 
 impl Engine {
-    /// Sets the fate of a predictive campaign's call. Other calls have none.
+    /// Sets the status of a predictive call. A no-op for other calls.
     pub(crate) fn set_pacing_result(&mut self, id: CallId, fate: PredictiveCallStatus) {
         if let Some(task) = self.state.calls.get_mut(&id).and_then(|call| call.task.as_mut()) {
             task.fate = task.fate.and(Some(fate));
@@ -44,7 +44,7 @@ impl Engine {
         let limit = self.campaign_spec(&key).map(|spec| spec.dialer.abandon_max_percent);
         let is_marked = self.has_level(3) && cdr.is_marked_machine();
         let dialled = if self.has_level(3) { cdr.dials() } else { 1 };
-        // A call that the carrier rejected is a dial, but says nothing about how callees answer.
+        // A call that the carrier rejected counts as a dial, but not towards the answer statistics.
         let is_rejected = self.auto_dial_of(cdr.call).is_some_and(|dial| dial.progress.has_failed);
         let dialer = &mut self.campaign_row_mut(&key).dialer;
         dialer.surplus.remove(&cdr.call);
@@ -54,7 +54,7 @@ impl Engine {
         };
         let answered_at = callees().filter_map(|leg| leg.answered_at).min();
         let has_talked = cdr.first_answered_at().is_some();
-        // Nobody knows whether the callee of a lost call picked up, so the worst is assumed.
+        // It is unknown whether the callee of a lost call answered, so assume the worst.
         let is_lost = cdr.disposition == Disposition::NodeLost;
         let is_interrupted = !is_rejected && !has_talked && (is_lost || callees().any(|leg| leg.late));
         let is_abandoned = match fate {

@@ -1,5 +1,5 @@
-//! Works off IVR, SMS and e-mail campaigns. The commit that starts a call or queues a message also advances its task,
-//! so nobody is contacted twice.
+//! Runs IVR, SMS and e-mail campaigns. The commit that starts a call or queues a message also advances its task, so no
+//! recipient is contacted twice.
 
 use strowger_model::command::Rejection;
 use strowger_model::conversation::MessageStatus;
@@ -18,7 +18,7 @@ use crate::outbound::eligibility::Outreach;
 use crate::outbound::messages::compose;
 
 impl Engine {
-    /// Starts as many tasks as the campaign has room for.
+    /// Starts as many tasks as the campaign has capacity for.
     pub(crate) fn run_agentless(
         &mut self,
         rows: &mut dyn Rows,
@@ -66,7 +66,7 @@ impl Engine {
     ) -> Result<(), Rejection> {
         let (before, now) = (self.next_eligible_task(rows, key, Outreach::Text)?.task, self.state.meta.now);
         let mut task = Task { state: TaskState::Done, note: String::new(), ..before.clone() };
-        // The outbox has room, so a refusal concerns only this recipient.
+        // The outbox has capacity, so a rejection is specific to this recipient.
         let message =
             compose(rows, &spec.content, account, &task, self.state.meta.feature_level).map_err(Rejection::Conflict);
         match message.and_then(|message| self.start_conversation(rows, &key.0, message)).map(|reply| reply.message) {

@@ -15,10 +15,10 @@ use crate::Engine;
 
 /// The note of a task that waits for the weekly cap.
 pub(super) const WEEKLY_CAP_NOTE: &str = "weekly attempt cap reached";
-/// The same for the daily cap.
+/// The note of a task that waits for the daily cap.
 pub(super) const DAILY_CAP_NOTE: &str = "the customer has had enough calls for today";
 
-/// What all campaigns have done with one person.
+/// One person's contact history across all campaigns.
 pub(crate) struct PersonHistory {
     attempts: BTreeSet<LoggedAttempt>,
     is_being_dialled: bool,
@@ -34,7 +34,7 @@ impl PersonHistory {
         }
         let times = self.attempts.iter().map(|(at, _)| *at);
         let weekly_cap = weekly_cap(site, spec);
-        // An attempt that was made under a date far ahead must not block the person until then.
+        // An attempt stamped far in the future by a wrong clock must not block the person until then.
         let newest_first = times.clone().rev().filter(|at| *at < now.plus(ATTEMPT_WINDOW_MS));
         let frees_at =
             (1..).zip(newest_first).find(|(nth, _)| Some(*nth) == weekly_cap).map(|(_, at)| at.plus(ATTEMPT_WINDOW_MS));
@@ -72,7 +72,8 @@ impl Engine {
         }
     }
 
-    /// Logs an attempt that begins now. This needs no cap, so one that is set later sees the past week.
+    /// Logs an attempt that starts now. Attempts are logged even without a cap, so that a cap added later covers the
+    /// past week.
     pub(crate) fn log_attempt(&mut self, rows: &mut dyn Rows, task: &Task, id: u64) {
         let now = self.state.meta.now;
         self.edit_attempt_log(rows, task.attempt_log_keys(now), |attempts| {
@@ -90,7 +91,7 @@ impl Engine {
         });
     }
 
-    /// Erases a person's rows. Attempts of tasks that the erasure leaves, such as another client's, still count.
+    /// Erases a person's rows. Attempts of tasks that survive the erasure, such as another client's, still count.
     pub(crate) fn erase_attempt_log(&mut self, rows: &mut dyn Rows, tenant: &TenantId, person: &DataSubject) {
         // The third week may be waiting for the retention sweep.
         for weeks in 0..3 {

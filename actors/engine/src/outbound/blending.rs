@@ -8,7 +8,7 @@ use strowger_model::site::CampaignSpec;
 use crate::Engine;
 
 impl Engine {
-    /// Removes the campaigns that an agent has left, and refuses if none remains.
+    /// Filters out the campaigns from which the agent is blended out, and rejects the request if none remains.
     pub(crate) fn drop_blended(
         &self,
         agent: &TenantKey<AgentId>,

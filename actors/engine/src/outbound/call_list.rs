@@ -1,8 +1,8 @@
-//! Tasks of campaigns: they are made by hand, from files, by rules and for cases, put off, and ended.
+//! Campaign tasks: creation (manually, from files, by rules and for cases), deferral and completion.
 //!
-//! Like customers, they are read and written at once, not at the end of the entry. Invariants: a task has exactly
-//! the index rows that belong to its state; the figures of a campaign count each of its tasks once; nobody who has an
-//! open task in a campaign gets another one there, except for another case.
+//! Like customers, tasks are read and written immediately, not at the end of the entry. Invariants: a task has exactly
+//! the index rows for its state; a campaign's counters count each task once; a person with an open task in a campaign
+//! gets no second one there, except for another case.
 
 use strowger_model::command::{Rejection, Reply, TaskBatch, TaskReply};
 use strowger_model::crm::customer::read_customer;
@@ -37,8 +37,8 @@ pub(crate) struct AddedTask {
 }
 
 impl Engine {
-    /// Makes a task. If the same customer has an open one in the campaign that is for no other case, that one is taken
-    /// instead: the case, its time and the agent who has promised to call are noted there.
+    /// Creates a task. If the customer already has an open task in the campaign that belongs to no other case, that
+    /// task is reused and takes the case, the due time and the assigned agent.
     pub(crate) fn add_task(
         &mut self,
         rows: &mut dyn Rows,
@@ -70,7 +70,7 @@ impl Engine {
         tenant: &TenantId,
         mut wish: NewTask,
     ) -> Result<PlannedTask, Rejection> {
-        // The customer may have been merged since the wish was written.
+        // The customer may have been merged since the request was made.
         wish.customer = wish.customer.map(|id| canonical_id(rows, tenant, id));
         let site = self.known_site(tenant)?;
         let spec = campaign_of(site, &wish.campaign)?;
@@ -98,6 +98,7 @@ impl Engine {
         let open = self.state.campaigns.get(&key).map_or(0, |row| row.counts.remaining());
         let limit = if self.has_level(3) { limits::LEADS_PER_CAMPAIGN } else { limits::TASKS_PER_CAMPAIGN };
         let is_full = open >= limit;
+        // A request that reuses an open task adds none, so the limit does not apply to it.
         if is_full && open_task(rows, tenant, &wish, number).is_none() {
             let what = format!("campaign {} has {open} open tasks, and takes no more", key.1);
             return Err(Rejection::Conflict(what));
@@ -156,8 +157,8 @@ impl Engine {
         }
     }
 
-    /// An open task is wanted once more. One of no case becomes that of the case, with its agent and time; for the same
-    /// case, another time or agent may have been promised.
+    /// Merges a case's request into an open task. A task without a case is assigned to the case, with its agent and due
+    /// time; for the same case, the request may change the time or the agent.
     fn join_task(&mut self, rows: &mut dyn Rows, open: Task, wish: NewTask) {
         if wish.case.is_none() {
             return;
@@ -166,8 +167,9 @@ impl Engine {
         let is_own = open.case == wish.case;
         let mut task = open.clone();
         task.is_last = false;
-        // The same promise once more is no other time.
+        // Repeating the same due time is not a reschedule.
         let due = wish.due.filter(|due| !is_own || *due != open.due);
+        // The call in progress owns the task's state, so the time is stored for its end to apply.
         if open.call().is_some() {
             task.agreed = due.or(task.agreed);
         } else if due.is_some() || !is_own {
@@ -180,7 +182,7 @@ impl Engine {
         }
     }
 
-    /// Ends the tasks of a case. If an agent is calling, no further call follows that one.
+    /// Ends a case's tasks. A call in progress continues, but is not retried.
     pub(crate) fn end_tasks_of_case(&mut self, rows: &mut dyn Rows, tenant: &TenantId, (case, why): (CaseId, &str)) {
         let prefix = keys::by_case(tenant, case);
         let tasks = tasks_by_index(rows, tenant, (&prefix, None), limits::TASKS_OF_ONE);
@@ -189,7 +191,7 @@ impl Engine {
         }
     }
 
-    /// Ends a task without a further call, whatever outcome the agent of the last call still chooses.
+    /// Ends a task with no further attempts, regardless of the outcome that the last call's agent may still choose.
     pub(crate) fn end_task(&mut self, rows: &mut dyn Rows, before: Task, note: String) {
         if before.is_last || before.state == TaskState::Never {
             return;
@@ -222,7 +224,7 @@ impl Engine {
         for (place, wish) in (0u64..).zip(batch.tasks) {
             let wish = NewTask {
                 campaign: batch.campaign.clone(),
-                // The row that says since when somebody is listed goes with the customer.
+                // The last-listed index row is keyed by the canonical customer.
                 customer: wish.customer.map(|id| canonical_id(rows, tenant, id)),
                 ..wish
             };
@@ -267,14 +269,14 @@ impl Engine {
         Ok(Reply::Task(TaskReply::Listed { made, known, refused, reached }))
     }
 
-    /// True if a rule has put a customer on the list before, and may not do so again yet.
+    /// Whether a rule listed the customer too recently to list them again.
     fn is_listed(&self, rows: &dyn Rows, spec: &CampaignSpec, key: &[u8]) -> bool {
         let at = rows.get(Table::TaskIndex, key);
         let at = at.and_then(|at| <[u8; 8]>::try_from(at.as_slice()).ok());
         at.is_some_and(|at| is_recently_listed(spec, TimeMs(u64::from_be_bytes(at)), self.state.meta.now))
     }
 
-    /// A look at all customers has come further. One of a node that leads no more changes nothing.
+    /// Records the progress of a customer scan. Stale progress from a former leader is ignored.
     fn note_round(&mut self, tenant: &TenantId, campaign: &CampaignName, round: ListScan, made: u64) {
         let row = self.campaign_row_mut(&(tenant.clone(), campaign.clone()));
         let place = |round: &ListScan| (round.begun_at, round.ended_at.is_some(), round.looked_at);
@@ -302,7 +304,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Checks a time for the next call on which a customer has agreed. Returns the task as it is.
+    /// Validates a callback time agreed with the customer. Returns the task unchanged.
     pub(crate) fn validate_reschedule(
         &self,
         rows: &dyn Rows,
@@ -342,7 +344,7 @@ impl Engine {
         on: bool,
     ) -> Result<(), Rejection> {
         campaign_of(self.known_site(tenant)?, &campaign)?;
-        // From here on, the user's choice counts instead of a restore's.
+        // The user's choice overrides a restore hold.
         let held = HeldWork::Campaign(tenant.clone(), campaign.clone());
         self.state.meta.restore_hold.release(&held);
         let key = (tenant.clone(), campaign);
@@ -355,13 +357,13 @@ impl Engine {
         Ok(())
     }
 
-    /// The row of a campaign, made if there is none yet.
+    /// Gets or creates a campaign's row.
     pub(crate) fn campaign_row_mut(&mut self, key: &TenantKey<CampaignName>) -> &mut CampaignRow {
         let new = || CampaignRow::new(key.0.clone(), key.1.clone());
         self.state.campaigns.get_or_insert_with(key, new)
     }
 
-    /// Writes a task with the rows by which it is found, and counts it where it belongs now.
+    /// Writes a task and its index rows, and updates the counters.
     pub(crate) fn write_task(&mut self, rows: &mut dyn Rows, before: Option<&Task>, mut task: Task) {
         // Retention counts from a task's end, even if its customer is merged or its list is deleted later.
         let is_given = |before: &Task| {
@@ -380,8 +382,9 @@ impl Engine {
         }
         self.assign_lane(before, &mut task);
         self.store_task(rows, before, &task);
+        // Must follow `store_task`, because a lane finds its next head in the index.
         self.recount_lead(rows, before, Some(&task));
-        // Formulas do not see when it is due.
+        // Formulas do not depend on the due time.
         let same = |before: &Task| {
             let is_same = before.customer == task.customer && before.state == task.state;
             is_same && before.outcome() == task.outcome()
@@ -406,7 +409,8 @@ impl Engine {
         writer.put(Table::Task, &keys::task(&task.tenant, task.id), task);
     }
 
-    /// Reduces an expired lead to its suppression, if an import has renewed that within `kept_ms`. False otherwise.
+    /// Reduces an expired lead to a suppression entry if an import renewed it within `retention_ms`. Returns whether it
+    /// did.
     pub(crate) fn retain_suppression(&mut self, rows: &mut dyn Rows, task: &Task, kept_ms: u64) -> bool {
         let renewed =
             task.lead.renewed_at.filter(|at| *at > task.changed_at && self.retention_age(None, *at) <= kept_ms);
@@ -416,8 +420,8 @@ impl Engine {
         renewed.is_some()
     }
 
-    /// Removes the tasks of a customer who is deleted, in portions. The figures of campaigns stay. True if some may
-    /// be left.
+    /// Removes a batch of a deleted customer's tasks. Campaign statistics are retained. Returns true if more may
+    /// remain.
     pub(crate) fn remove_tasks_of(&mut self, rows: &mut dyn Rows, tenant: &TenantId, customer: &CustomerId) -> bool {
         let most = limits::RECORDS_REMOVED;
         let prefix = keys::by_customer(tenant, customer);
@@ -434,8 +438,9 @@ impl Engine {
         is_full || listed.len() == most
     }
 
-    /// Removes a task. The figures of its campaign count it on, as one that is done.
+    /// Removes a task. Its campaign's statistics keep counting it as done.
     pub(crate) fn remove_task(&mut self, rows: &mut dyn Rows, mut task: Task) {
+        // Closing it first moves it out of the open counters and off its lane.
         if task.state.is_open() {
             let before = task.clone();
             task.state = TaskState::Done;
@@ -444,7 +449,7 @@ impl Engine {
         self.writer(rows).delete(Table::Task, &keys::task(&task.tenant, task.id));
     }
 
-    /// Reports something about a task. `call` is the one in which it happened.
+    /// Emits a task event, linked to the `call` that caused it.
     pub(crate) fn task_event(&mut self, kind: &str, task: &Task, call: Option<CallId>) {
         let agent = task.attempts.last().map(|last| &last.agent);
         let agent = agent.filter(|agent| !agent.as_str().is_empty());
@@ -476,8 +481,7 @@ impl Engine {
         self.event(kind, campaign, fields);
     }
 
-    /// The fields of an event with the campaign and its queue and client company, by which it is known who may see
-    /// it.
+    /// Prepends the campaign, queue and client to an event's fields. They determine who may see the event.
     fn with_campaign<const N: usize>(
         &self,
         tenant: &TenantId,
@@ -502,7 +506,7 @@ pub(crate) fn campaign_of<'s>(site: &'s Site, name: &CampaignName) -> Result<&'s
     spec.ok_or_else(|| Rejection::NotFound(format!("campaign {name}")))
 }
 
-/// Refuses a wish with texts that are too long, or with an agent whom the site does not know.
+/// Rejects a request with an overlong reason or an unknown agent.
 fn check_wish(site: &Site, wish: &NewTask) -> Result<(), Rejection> {
     check_text("the reason", &wish.why, limits::TASK_TEXT_BYTES)?;
     match &wish.agent {
@@ -511,7 +515,7 @@ fn check_wish(site: &Site, wish: &NewTask) -> Result<(), Rejection> {
     }
 }
 
-/// The number that is to be called for a new task, or else the key of its e-mail address.
+/// The number to dial for a new task, or else the key of its e-mail address.
 pub(super) fn number_of(
     rows: &dyn Rows,
     tenant: &TenantId,
@@ -528,7 +532,7 @@ pub(super) fn number_of(
     number.or(address).ok_or_else(|| Rejection::Conflict(format!("customer {id} has no number")))
 }
 
-/// True if a new task would contact somebody whom its campaign has already reached.
+/// Whether a new task would contact a person whom its campaign has already reached.
 fn is_already_reached(rows: &dyn Rows, tenant: &TenantId, planned: &PlannedTask) -> bool {
     let PlannedTask { wish, number, .. } = planned;
     let tasks = tasks_of_person(rows, tenant, *number, wish.customer.as_ref());
@@ -538,8 +542,8 @@ fn is_already_reached(rows: &dyn Rows, tenant: &TenantId, planned: &PlannedTask)
     has_contact && open_task(rows, tenant, wish, *number).is_none()
 }
 
-/// The open task that a customer or number has in the campaign of a wish. Each case has one of its own, so that the
-/// call promised for it does not end with another case, or with a call that goes on already.
+/// The open task of a customer or number in the request's campaign. Each case has its own task, so that its promised
+/// callback is not closed by another case or by a call already in progress.
 fn open_task(rows: &dyn Rows, tenant: &TenantId, wish: &NewTask, number: E164) -> Option<Task> {
     let tasks = tasks_of_person(rows, tenant, number, wish.customer.as_ref()).into_iter();
     let is_own = |task: &Task| wish.case.is_none() || task.case == wish.case;

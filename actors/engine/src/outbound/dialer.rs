@@ -1,11 +1,11 @@
-//! The next task of a campaign: an agent asks for it at a screen or phone, or is free and gets it.
+//! Task assignment: an agent requests the next task from the desktop or by phone, or is assigned one when idle.
 //!
-//! One commit finds the task, notes the attempt and begins the call. So nobody else has the same task, and no other
-//! node dials it again. The agent's own phone rings first, while the screen shows the customer; then the customer is
-//! dialled as if the agent had done so, with all limits for calls outside.
+//! A single commit selects the task, records the attempt and starts the call, so no other agent gets the task and no
+//! other node dials it again. The agent's phone rings first, while the screen pop shows the customer; the customer is
+//! then dialled on the agent's behalf, subject to all outbound limits.
 //!
-//! Invariants: nobody is dialled outside the hours of the campaign, more often than it allows, or after having said
-//! no; while callers wait whom the agent could serve, the agent gets no task.
+//! Invariants: no customer is dialled outside the campaign's calling hours, beyond its attempt limits, or after opting
+//! out; an agent gets no task while callers whom that agent could serve are waiting.
 
 use strowger_model::acd::agent::AgentActivity;
 use strowger_model::call::Caller;
@@ -30,9 +30,9 @@ use crate::outbound::eligibility::{EligibleTask, Outreach};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum TaskRequest {
-    /// The dialer assigns it.
+    /// Assigned by the dialer.
     Paced,
-    /// Somebody asks for it.
+    /// Explicitly requested.
     Manual,
     /// The agent reads the screen pop while the phone rings.
     RingingPreview,
@@ -41,7 +41,7 @@ pub(crate) enum TaskRequest {
 }
 
 impl Engine {
-    /// An agent takes the next task.
+    /// Assigns the next task to an agent and starts its call.
     pub(crate) fn take_next_task(
         &mut self,
         rows: &mut dyn Rows,
@@ -52,11 +52,12 @@ impl Engine {
         let is_paced = request == TaskRequest::Paced;
         let taker = self.task_taker(key, None)?;
         let agent = self.state.known_agent(key)?;
+        // The agent's actor may have proposed this from a stale view of the state.
         if is_paced && agent.activity != AgentActivity::Idle {
             return Err(Rejection::Conflict(format!("agent {} is not free", key.1)));
         }
         let spec = self.agent_spec(key);
-        // An agent who has asked for the call sits at the phone. Nobody may sit there when others give the call.
+        // Auto-answer is safe when agents request the call themselves. Otherwise the phone may be unattended.
         let has_asked = !is_paced && self.state.batch.role == Some(Role::Agent);
         let answers = has_asked || spec.is_some_and(|spec| spec.auto_answer);
         let answers = answers && !agent.seated_by_other && request != TaskRequest::RingingPreview;
@@ -64,6 +65,7 @@ impl Engine {
         let wish = Dial { called: Some(number), auto_answer: answers, ..Dial::new(taker.station.1.clone(), to) };
         let (call, _) = self.begin_dial(rows, key.0.clone(), wish, self.campaign_anchor())?;
         self.end_wrap_up(key)?;
+        // From here on nothing can fail, so a rejected request never spends an attempt.
         let id = task.id;
         self.begin_task_attempt(rows, (task, number), call, (&key.1, is_paced));
         if !is_paced {
@@ -72,7 +74,7 @@ impl Engine {
         Ok(Reply::Task(TaskReply::Begun { task: id, call }))
     }
 
-    /// A phone has dialled the code for the next task: the call in which it waits goes on to the customer.
+    /// Handles the next-task feature code: the call that dialled it is routed on to the customer.
     fn take_next_by_phone(
         &mut self,
         rows: &mut dyn Rows,
@@ -100,8 +102,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Serves the phones that have dialled the code for the next task with the last command, and the callers who
-    /// have said in a flow that they want no more calls.
+    /// Processes the last command's next-task feature codes and IVR opt-outs.
     pub(crate) fn process_task_requests(&mut self, rows: &mut dyn Rows) {
         for (id, station) in std::mem::take(&mut self.state.batch.tasks.asks) {
             if let Err(refusal) = self.take_next_by_phone(rows, id, &station) {
@@ -114,9 +115,9 @@ impl Engine {
         }
     }
 
-    /// The next task for an agent: first those that the agent has promised, then those of the campaigns in
-    /// [turn](super::sharing). Tasks that cannot be called now are put off, or end. A limit that one campaign has reached does not
-    /// keep the agent from the others.
+    /// Finds an agent's next task: first the agent's promised callbacks, then the campaigns in [turn](super::sharing).
+    /// Tasks that cannot be dialled now are deferred or closed. One campaign reaching a limit does not block the
+    /// others.
     fn find_task(
         &mut self,
         rows: &mut dyn Rows,
@@ -141,7 +142,7 @@ impl Engine {
         }
         self.drop_blended(&taker.key, &mut own)?;
         own.retain(|(name, spec)| self.is_campaign_active(site, name, spec));
-        // Sealed levels take the campaigns in the order of the site, with one budget of tasks for all.
+        // Sealed levels try the campaigns in site order, with one scan budget for all.
         let takes_turns = self.has_level(3);
         let lists = own.iter().filter(|_| !takes_turns).map(|(name, _)| keys::waiting(tenant, name));
         let lists = std::iter::once(keys::promised(tenant, agent)).chain(lists);
@@ -167,7 +168,7 @@ impl Engine {
                     Ok(None) => {}
                     Err(refusal) => {
                         refused = Some(refusal);
-                        // Promised tasks belong to several campaigns, those of the other lists to one.
+                        // The promised list spans several campaigns; every other list belongs to one.
                         if !is_promised {
                             break;
                         }

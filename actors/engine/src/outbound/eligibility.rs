@@ -1,4 +1,5 @@
-//! The one check before any campaign contacts anybody: do-not-call, attempts, calling hours, routes and spending limits.
+//! The single eligibility check before any campaign contact: do-not-call, attempts, calling hours, routes and spending
+//! limits.
 
 use strowger_model::breaker::CallProvider;
 use strowger_model::breaker::dial::{DialHold, HoldCause};
@@ -25,7 +26,7 @@ use crate::outbound::lanes::DialCursor;
 pub(crate) enum Outreach<'a> {
     /// By the agent at this extension.
     Agent(&'a TenantKey<Extension>),
-    /// The same on request. The call waits for `cps_out` instead of being refused.
+    /// Like `Agent`, but explicitly requested. The call waits for `cps_out` instead of being rejected.
     Requested(&'a TenantKey<Extension>),
     /// By a call without an agent.
     Call,
@@ -35,29 +36,29 @@ pub(crate) enum Outreach<'a> {
 
 pub(crate) struct EligibleTask {
     pub(crate) task: Task,
-    /// The one of its numbers to dial.
+    /// The number selected from the task's numbers.
     pub(crate) number: E164,
-    /// That number as a phone would dial it.
+    /// The dial string for that number.
     pub(crate) to: String,
     /// An earlier call was abandoned, so a surplus call is not allowed.
     pub(crate) needs_agent: bool,
 }
 
 enum Verdict {
-    /// Call this number, as the agent's phone would dial it.
+    /// Dial this string.
     Call(String),
-    /// Look at it again then, for this reason.
+    /// Defer the task until this time, with a reason.
     Later(TimeMs, &'static str),
-    /// It has ended, for this reason.
+    /// Close the task in this state, with a reason.
     Over(TaskState, &'static str),
-    /// Nobody can be called for the campaign now.
+    /// The campaign cannot place any call now.
     Stop(Rejection),
     /// Its trunks or its bot are unavailable.
     Held(DialHold),
 }
 
 impl Engine {
-    /// The first eligible task of a campaign. Those before it are deferred, or end.
+    /// The first eligible task of a campaign. Ineligible tasks ahead of it are deferred or closed.
     pub(crate) fn next_eligible_task(
         &mut self,
         rows: &mut dyn Rows,
@@ -67,10 +68,13 @@ impl Engine {
         let site = self.known_site(tenant)?.clone();
         let spec = campaign_of(&site, name)?;
         let nobody = || Rejection::NobodyDue(format!("no task of campaign {name} is due"));
+        // Checked per call, since the plan may predate a pause or the end of the campaign.
         if !self.is_campaign_active(&site, name, spec) {
             return Err(nobody());
         }
         let mut cursor = DialCursor::default();
+        // Bounded, because calls wait for `apply`. Tasks that were deferred or closed stay so, and the next request
+        // gets further.
         for _ in 0..limits::TASKS_LOOKED_AT {
             let next = self.next_due_task(rows, (&*site, spec), name, &mut cursor);
             if let Some(task) = read_task(rows, tenant, next.ok_or_else(nobody)?)
@@ -98,6 +102,7 @@ impl Engine {
         let main = customer.and_then(|customer| customer.profile.numbers.first().copied());
         task.number = main.unwrap_or(task.number);
         let history = self.person_history(rows, &task);
+        // Checked at dial time, because an opt-out or a site change may have come after the task was created.
         let (number, verdict) = match self.exclusion(rows, (site, spec), &task) {
             Some((state, why)) => (task.number, Verdict::Over(state, why)),
             None => self.choose_number((site, spec), (&task, &history), how),
@@ -131,7 +136,7 @@ impl Engine {
                 if !(is_route_down && spec.trunk.is_none() && self.has_healthy_route(site)) {
                     let breaker = self.state.breakers.get(&(key.0, hold.provider.clone()));
                     if task.agent.is_none() && breaker.is_some_and(|row| row.run_status().is_some()) {
-                        // The run may be a block of dead numbers, so the next probe skips ahead.
+                        // The run of failures may be a block of invalid numbers, so the next probe skips ahead.
                         task.due = self.state.meta.now;
                         self.write_task(rows, Some(&before), task);
                     }
@@ -147,7 +152,7 @@ impl Engine {
         Ok(None)
     }
 
-    /// Why a task ends instead of being dialled.
+    /// The reason to close a task instead of dialling it, if any.
     fn exclusion(
         &self,
         rows: &dyn Rows,
@@ -164,8 +169,8 @@ impl Engine {
         self.agentless_exclusion(rows, (site, spec), task)
     }
 
-    /// The first number of the rotation that need not wait, or else the one whose wait ends first. Messages go to the
-    /// primary number.
+    /// The first number in the rotation that can be dialled now, or else the one with the shortest deferral. Messages
+    /// go to the primary number.
     fn choose_number(
         &self,
         campaign: (&Site, &CampaignSpec),
@@ -174,6 +179,7 @@ impl Engine {
     ) -> (E164, Verdict) {
         let judge = |number| (number, self.verdict(campaign, (task, history), number, how));
         let rotation = task.dial_order(campaign.1).into_iter().filter(|_| !matches!(how, Outreach::Text));
+        // `None` sorts first, so any verdict beats a deferral, and a tie keeps the rotation order.
         let best = rotation.map(judge).min_by_key(|(_, verdict)| match verdict {
             Verdict::Later(at, _) => Some(*at),
             Verdict::Call(_) | Verdict::Over(..) | Verdict::Stop(_) | Verdict::Held(_) => None,
@@ -205,7 +211,7 @@ impl Engine {
             .map_or(verdict, Verdict::Held)
     }
 
-    /// How the agent's phone would dial the number of a task, unless a limit refuses that.
+    /// Resolves the dial string for a task's number, and checks routes and limits.
     fn way_to_customer(&self, (site, spec): (&Site, &CampaignSpec), number: E164, how: Outreach<'_>) -> Verdict {
         let station = match how {
             Outreach::Agent(station) | Outreach::Requested(station) => Some(station),

@@ -1,5 +1,5 @@
-//! Which lead of a campaign is next: priority leads, then lists by priority, then the earliest due. Tasks without a
-//! list rank like a list of priority 0.
+//! Lead dialling order: priority leads, then lists by priority, then the earliest due. Tasks without a list rank like a
+//! list of priority 0.
 
 use std::cmp::Reverse;
 
@@ -17,12 +17,13 @@ use crate::Engine;
 /// The lowest rank is dialled first.
 type Rank = (Reverse<(bool, i32)>, TimeMs, TaskId);
 
-/// How far one search for an eligible task has come.
+/// The position of one search for an eligible task.
 #[derive(Default)]
 pub(crate) struct DialCursor {
     /// The index row of the last task without a list.
     after: Option<Vec<u8>>,
-    /// Leads that were returned. One that still heads its lane is held by its route, so other lanes get their turn.
+    /// Leads already returned. One that is still at the head of its partition is held by its route, so the partition is
+    /// skipped.
     tried: Vec<TaskId>,
 }
 
@@ -65,7 +66,7 @@ impl Engine {
                 self.state.lead_lists.get_mut(&key)?.advance_past(rows, head);
                 continue;
             };
-            // A lane from before a site change may mix calling hours, so its leads are deferred one by one.
+            // A partition from before a site change may mix calling hours, so its leads are deferred one by one.
             let number = task.next_number(spec);
             let opens = self
                 .calling_hours_open_at(site, spec, number, &task.lead.time_zones)
@@ -75,6 +76,7 @@ impl Engine {
                 return Some(head);
             };
             let mut lanes = self.state.lead_lists.get_mut(&key)?.lanes.iter_mut();
+            // Capped, because an override or a site change may open the hours earlier.
             lanes.find(|lane| lane.head == head)?.closed_until = opens.min(now.plus(limits::CAMPAIGN_RECHECK_MS));
         }
         let ((.., id), key) = unlisted?;
@@ -85,6 +87,7 @@ impl Engine {
     /// The list that should dial a lead: an active one before a paused one, then by priority. A tie keeps the current one.
     pub(super) fn preferred_list(&self, task: &Task) -> Option<ListId> {
         let shared = task.lead.memberships.iter().map(|one| one.list);
+        // `max_by_key` returns the last of equal items, so the current list goes last.
         shared.chain([task.lead.list?]).max_by_key(|id| {
             let list = self.state.lead_lists.get(&(task.tenant.clone(), task.campaign.clone(), *id))?;
             let priority = if task.lead.is_priority { 0 } else { list.priority };
@@ -92,8 +95,9 @@ impl Engine {
         })
     }
 
-    /// Settles the list and lane of a lead that is about to be written.
+    /// Assigns the list and partition of a lead that is about to be written.
     pub(crate) fn assign_lane(&self, before: Option<&Task>, task: &mut Task) {
+        // A refund removes its attempt, so a lead whose phone never rang keeps its priority.
         let has_had_attempt = |before: &Task| {
             before.is_in_progress() && !task.is_in_progress() && task.attempts.len() >= before.attempts.len()
         };
@@ -115,7 +119,7 @@ impl Engine {
         }
     }
 
-    /// Updates the counters and lanes of a lead's list, after its index rows were written.
+    /// Updates the counters and partitions of a lead's list, after its index rows were written.
     pub(crate) fn recount_lead(&mut self, rows: &dyn Rows, before: Option<&Task>, after: Option<&Task>) {
         let removed = before.map(|task| (task, false));
         for (task, is_added) in removed.into_iter().chain(after.map(|task| (task, true))) {
@@ -156,7 +160,7 @@ fn zone_of(site: &Site, spec: &CampaignSpec, number: E164, zones: &[String]) -> 
         parts.push("local");
         let rules = site.records.callee_zones.rules_of(number);
         parts.extend(rules.iter().copied());
-        // A zone that the number already implies needs no lane of its own.
+        // A zone that the number already implies needs no partition of its own.
         for zone in zones {
             if spec.international_hours(number).is_some() || !rules.contains(&zone.as_str()) {
                 parts.extend(["lead", zone.as_str()]);

@@ -1,7 +1,7 @@
-//! Loads leads into a list. Each row is compared with all tasks of the campaign, whichever list they are on.
+//! Imports leads into a list. Each row is compared with all tasks of the campaign, whichever list they are on.
 //!
-//! Invariants: a person gets no second open lead; a finished one comes back only with `recycle`; a DNC mark or a
-//! finished status closes the person's open lead; a row never changes the name or numbers that another list has.
+//! Invariants: a person gets no second open lead; a finished lead is reopened only with `recycle`; a DNC mark or a
+//! finished status closes the person's open lead; a row never changes the name or numbers on another list.
 
 use strowger_model::command::{LeadAction, LeadBatch, LeadsImported, NewLead, Rejection};
 use strowger_model::crm::merge::canonical_id;
@@ -118,6 +118,7 @@ impl Engine {
         };
         let mut task = self.build_task(tenant, planned);
         task.lead = new.lead;
+        // Taken before shared numbers are dropped, since a DNC mark covers every number in the row.
         let marked = task.known_numbers();
         let (mut same, mut others): (Vec<Task>, Vec<Task>) =
             task.related_tasks(rows).into_iter().partition(|other| task.is_same_lead(other));
@@ -166,7 +167,7 @@ impl Engine {
         Ok(RowResult::DoNotCall)
     }
 
-    /// Gives a row without a number the recipient of the lead with its ID, if it has an ID.
+    /// Fills in the recipient of a row without a number from the lead with the same ID.
     fn complete_by_id(
         &self,
         rows: &dyn Rows,
@@ -185,7 +186,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Notes that a file still names a finished lead. The retention of its calls is unaffected.
+    /// Renews the suppression of a finished lead that a file still lists. The retention of its calls is unaffected.
     fn renew_suppression(&mut self, rows: &mut dyn Rows, task: &mut Task) {
         let since = task.lead.renewed_at.map_or(task.changed_at, |at| at.max(task.changed_at));
         if task.is_finished() && self.retention_age(None, since) > limits::LEAD_RENEWAL_MS {
@@ -195,7 +196,7 @@ impl Engine {
         }
     }
 
-    /// `same` has the person's tasks, newest first.
+    /// `matches` holds the person's tasks, newest first.
     fn add_open_lead(
         &mut self,
         rows: &mut dyn Rows,
@@ -307,7 +308,7 @@ impl Engine {
                 task.state = TaskState::Done;
             }
         };
-        // A call that was promised for a case is still made.
+        // A callback promised for a case is still made.
         let same: Vec<&Task> = same.iter().filter(|task| task.case.is_none()).collect();
         for before in &same {
             let is_known = before.lead.closed == Some(LeadClosure::FileStatus);
@@ -364,7 +365,7 @@ fn drop_shared_numbers(task: &mut Task, others: &[Task]) {
     }
 }
 
-/// Takes a row's numbers, except those of somebody else's lead. A lead that is left without any is closed.
+/// Adopts a row's numbers, except those that belong to another person's lead. A lead left without numbers is closed.
 fn correct_numbers(task: &mut Task, row: &Task, same: &[Task]) {
     let known = task.known_numbers();
     let others = same.iter().filter(|other| other.id != task.id && !row.has_same_id(other));

@@ -1,4 +1,4 @@
-//! Managing lead lists. Settings change only the list's row. Recycling, expiry, deletion and reassignment visit the
+//! Lead list management. Settings change only the list's row. Recycling, expiry, deletion and reassignment visit the
 //! leads in bounded steps, whose cursor is replicated, so they continue after a failover.
 
 use strowger_model::command::{LeadBatch, ListChange, ListExpiry, ListSettings, Rejection};
@@ -96,7 +96,7 @@ impl Engine {
         self.cancel_previews(|call| withdrawn.contains(&call.id));
     }
 
-    /// Starts the sweeps that are due, and advances that of the smallest list, and a cap release, by one step.
+    /// Starts the sweeps that are due, then advances the smallest list's sweep and a cap release by one step each.
     pub(crate) fn sweep_lists(&mut self, rows: &mut dyn Rows) {
         if !std::mem::take(&mut self.state.batch.tasks.sweeps_lists) {
             return;
@@ -104,6 +104,7 @@ impl Engine {
         let due = self.state.lead_lists.iter().filter_map(|(key, list)| Some((key.clone(), self.due_sweep(list)?)));
         for (key, action) in due.collect::<Vec<_>>() {
             if let Some(list) = self.state.lead_lists.get_mut(&key) {
+                // Cleared at the start, so that a change during the sweep causes another pass.
                 list.needs_reassign &= action != SweepAction::Reassign;
                 list.sweep = Some(ListSweep { action, after: None });
             }
@@ -124,6 +125,7 @@ impl Engine {
         if list.sweep.is_some() {
             return None;
         }
+        // Expiry and deletion depend on the date, so they wait while a clock jump is unconfirmed.
         let is_confirmed = !self.state.meta.clock.is_unconfirmed();
         if is_confirmed && list.has_ended(self.state.meta.now) && !list.lanes.is_empty() {
             return Some(SweepAction::Expire);
@@ -187,7 +189,7 @@ impl Engine {
         }
     }
 
-    /// Takes a lead off one of its several lists.
+    /// Removes a lead from one of its lists.
     fn remove_membership(&mut self, rows: &mut dyn Rows, before: &Task, list: ListId) {
         let mut task = before.clone();
         if task.lead.list == Some(list) {
@@ -201,7 +203,8 @@ impl Engine {
         self.write_task(rows, Some(before), task);
     }
 
-    /// False if the person is on the DNC list, has an open or newer lead, or has had all calls that a task may have.
+    /// Reopens a lead. Returns false if the person is on the DNC list, has an open or newer lead, or has reached the
+    /// per-task attempt limit.
     fn recycle_lead(&mut self, rows: &mut dyn Rows, before: &Task) -> bool {
         let is_blocked = self.site(&before.tenant).is_none_or(|site| {
             let mut numbers = before.known_numbers().into_iter();
@@ -215,6 +218,7 @@ impl Engine {
             return false;
         }
         let mut task = before.clone();
+        // Otherwise `dial_order` would keep skipping the numbers that were found invalid.
         if task.dial_result() == Some(DialResult::InvalidNumber) {
             task.lead.recycled_attempts = task.attempts.len();
         }
@@ -225,7 +229,7 @@ impl Engine {
         true
     }
 
-    /// A lead that was attempted or finished stays as a bare task, for proof and against a reimport.
+    /// An attempted or finished lead is retained as a bare task, as an audit record and to suppress a reimport.
     fn delete_lead(&mut self, rows: &mut dyn Rows, before: &Task) {
         let mut task = withdrawn(before);
         if task.is_attempted() || task.is_finished() || task.case.is_some() {
@@ -265,20 +269,22 @@ fn configure(list: &mut LeadList, settings: ListSettings, now: TimeMs) -> bool {
         Some(ListExpiry::At(at)) => Some(at),
     };
     if !list.has_ended(now) {
+        // The expiry was lifted, so the leads that the sweep has not reached stay open.
         list.sweep.take_if(|sweep| sweep.action == SweepAction::Expire);
     }
     list.changed_at = now;
     before != (list.is_paused, list.priority, list.expires_at)
 }
 
-/// A lead after its list has ended. A call that was promised for a case leaves the list and stays open.
+/// The lead as updated for the end of its list. A callback promised for a case is detached from the list and stays
+/// open.
 fn withdrawn(before: &Task) -> Task {
     let mut task = before.clone();
     if task.state.is_open() && task.case.is_some() {
         task.lead.list = None;
     } else if task.state.is_open() {
         task.is_last = true;
-        // A call or message under way finishes the lead.
+        // A lead with a call or message in progress is closed when that ends.
         if task.is_waiting() {
             (task.state, task.lead.closed) = (TaskState::Done, Some(LeadClosure::ListEnded));
             "its list has expired or was deleted".clone_into(&mut task.note);
@@ -287,8 +293,8 @@ fn withdrawn(before: &Task) -> Task {
     task
 }
 
-/// A lead that awaits an automatic retry can be selected too, but not a scheduled callback. No result selects a
-/// converted lead.
+/// A lead that awaits an automatic retry can be selected too, but not a scheduled callback. Result filters never match
+/// a converted lead.
 fn is_selected(filter: &RecycleFilter, task: &Task) -> bool {
     let awaits_retry = task.state == TaskState::Again && task.tries > 0 && task.agreed.is_none();
     let has_result = |result: &str| !task.is_converted() && filter.results.iter().any(|one| one == result);

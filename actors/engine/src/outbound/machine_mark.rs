@@ -1,5 +1,5 @@
-//! An agent's mark that an answering machine took a campaign call. It is a built-in outcome, so it can be set in wrap-up
-//! and corrected like any other, and the counts follow both ways.
+//! An agent's mark that an answering machine took a campaign call. It is a built-in outcome, so it can be set in
+//! wrap-up and corrected like any other, and the counters are adjusted in both directions.
 
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::outbound::compliance::{ComplianceRow, compliance_key};
@@ -26,6 +26,7 @@ impl Engine {
         day.answered = day.answered.checked_add_signed(-machines)?;
         self.writer(rows).put(Table::Compliance, &key, &day);
         let dialer = &mut self.state.campaigns.get_mut(&campaign)?.dialer;
+        // The live counters cover only the latest period.
         if day.period == dialer.period {
             dialer.answered = dialer.answered.saturating_add_signed(-machines);
         }

@@ -122,6 +122,7 @@ impl Engine {
         if self.has_level(3) && queued.is_some_and(|own| task.is_superseded(rows, own.at)) {
             return Some(WithholdReason::Cancelled("the recipient has a newer task"));
         }
+        // The checks below depend on the date, and a wrong one could cancel the message for good.
         if self.state.meta.clock.is_unconfirmed() {
             return Some(WithholdReason::Until(now.plus(limits::CAMPAIGN_RECHECK_MS)));
         }

@@ -1,4 +1,4 @@
-//! Outbound campaigns: the rules that `apply` runs.
+//! Outbound campaign state transitions.
 
 mod abandon_limit;
 mod agentless;

@@ -1,7 +1,7 @@
-//! Predictive dialling: the plan that a queue's actor makes, and its admission in `apply`.
+//! Predictive dialling: admission in `apply` of the pacing plan that a queue's actor computes.
 //!
-//! Agents whom no surplus call covers get a progressive call. That is how a campaign earns its allowance, and how the
-//! dialer learns whose phone answers in time.
+//! Agents not covered by a surplus call get a progressive call. This builds up the campaign's abandon budget, and shows
+//! the dialer which agents answer in time.
 
 use strowger_model::command::{PacingPlan, Rejection};
 use strowger_model::ids::{AgentId, CampaignName, TenantId, TenantKey};
@@ -14,7 +14,7 @@ use crate::outbound::dialer::TaskRequest;
 use crate::outbound::eligibility::Outreach;
 
 impl Engine {
-    /// Starts the calls of a plan. If it starts none, the refusal says why.
+    /// Starts the calls of a plan. If none is started, the rejection gives the reason.
     pub(crate) fn pace_campaign(
         &mut self,
         rows: &mut dyn Rows,
@@ -23,6 +23,8 @@ impl Engine {
     ) -> Result<(), Rejection> {
         let key = (tenant.clone(), pace.campaign.clone());
         let last_call = |engine: &Self| engine.state.campaigns.get(&key).and_then(|row| row.dialer.last_call);
+        // A plan is valid only for the state it was computed from. This rejects a repeated plan, and one from a second
+        // pacer during an actor handover.
         if self.predictive_spec(&key).is_none() || last_call(self) != pace.after {
             return Err(Rejection::Stale);
         }
@@ -47,6 +49,7 @@ impl Engine {
             }
         }
         let result = self.dial_surplus(rows, &key, surplus).and(result);
+        // A plan that started any call has succeeded, even if a later call was refused.
         if last_call(self) == pace.after { result } else { Ok(()) }
     }
 
@@ -61,13 +64,15 @@ impl Engine {
             return self.dial_shared(rows, key, calls);
         }
         for _ in 0..calls {
+            // The plan is only advisory. This check enforces the abandon limit, and each call reduces the budget.
             if self.surplus_allowance(key) == 0 {
                 let what = "the abandon limit admits no further surplus call";
                 return Err(Rejection::Conflict(what.to_owned()));
             }
             let found = self.next_eligible_task(rows, key, Outreach::Call)?;
             if found.needs_agent {
-                // The task heads the list, so the next free agent gets it. The plan is void after that.
+                // The task is at the head of the list, so the next free agent gets it. That invalidates the rest of the
+                // plan.
                 let mut result = Ok(());
                 for agent in self.ready_for_campaign(key) {
                     result = self.dial_reserved(rows, &agent, &key.1);

@@ -1,4 +1,4 @@
-//! Gives a task its attempt back when a carrier, a bot or a node has failed the call.
+//! Refunds a task's attempt when the call failed because of a carrier, a bot or a node.
 
 use strowger_model::breaker::CallProvider;
 use strowger_model::breaker::dial::{Dispute, Refund, Refunds};
@@ -24,6 +24,7 @@ impl Engine {
 
     /// Refunds a task's last call, and puts the task back on the list.
     pub(crate) fn refund_task(&mut self, rows: &mut dyn Rows, task: &mut Task, call: CallId, refund: &Refund) {
+        // A call that may have rung stays in the history, so that it still counts towards the attempt caps.
         if refund.has_rung {
             if let Some(attempt) = task.attempt_mut(call) {
                 attempt.result = Some(DialResult::Failed);
@@ -38,10 +39,11 @@ impl Engine {
         }
         let spec = self.campaign_spec(&(task.tenant.clone(), task.campaign.clone()));
         let pause_ms = spec.map_or(limits::TASK_REST_MS, |spec| spec.pause_ms);
-        // Nobody whose phone may have rung is redialled early.
+        // A callee whose phone may have rung is never redialled early.
         let delay_ms = refund.delay_ms.filter(|_| !refund.has_rung).map_or(pause_ms, |delay_ms| delay_ms.min(pause_ms));
         let (due, tries) = (task.agreed.take().unwrap_or(self.state.meta.now.plus(delay_ms)), task.tries);
         task.reschedule(due);
+        // `reschedule` resets `tries`, but only this one call is refunded.
         (task.tries, task.refunds) = (tries, refund.refunds);
         task.note = format!("no attempt spent: {}", refund.reason);
         self.task_event("task.again", task, Some(call));
@@ -60,7 +62,7 @@ impl Engine {
         }
     }
 
-    /// Withdraws an `invalid_number` that was part of an outage, although the task has gone on to another number.
+    /// Withdraws an `invalid_number` that was part of an outage, even if the task has moved on to another number.
     fn revalidate_number(&mut self, rows: &mut dyn Rows, before: &Task, call: CallId) -> Option<()> {
         let invalid = Some(DialResult::InvalidNumber);
         let mut task = before.clone();

@@ -25,7 +25,7 @@ impl Engine {
         Some(&self.site(&call.tenant)?.campaign(&call.task.as_ref()?.campaign)?.content)
     }
 
-    /// Notes that a flow may have collected an answer for a survey campaign.
+    /// Flags that a flow may have collected an answer for a survey campaign.
     pub(crate) fn mark_response_pending(&mut self, id: CallId) {
         if self.campaign_content(id).is_some_and(|content| !content.questions.is_empty()) {
             self.state.batch.tasks.respondents.push(id);
@@ -86,7 +86,8 @@ impl Engine {
                 && spec.is_some_and(|spec| spec.content.is_agentless()))
     }
 
-    /// Notes on a task that AMD found a machine. True if a whole message was left, which completes the task.
+    /// Records on a task that AMD detected a machine. Returns true if a complete message was left, which completes the
+    /// task.
     pub(crate) fn record_amd_result(&self, task: &mut Task, cdr: &CdrRow) -> bool {
         if !is_machine(&cdr.data) || !self.has_level(2) {
             return false;
@@ -119,7 +120,7 @@ impl Engine {
     }
 }
 
-/// Short numbers and values that the site spells out are choices. Anything else may be personal data.
+/// Short numbers and values listed in the site are choices. Anything else may be personal data.
 fn answer_cell(site: &Site, content: &ContentSpec, question: &str, value: &str) -> String {
     let cell = format!("{question}={value}");
     let mut steps = site.flows.values().flat_map(|flow| &flow.steps);

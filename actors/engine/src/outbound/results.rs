@@ -1,10 +1,10 @@
-//! After a call for a campaign: the task is done, is called again, or never again; and numbers that nobody may dial
-//! for campaigns.
+//! Campaign call results: a task is completed, retried or marked do-not-call. Also maintains the DNC lists.
 //!
-//! The end of the call and the next step of its task are one commit, whichever way the call ended. A call that a
-//! carrier, a bot or a node has failed is [refunded](super::refunds).
+//! The end of a call and its task's next step are one commit, however the call ended. A call that failed because of a
+//! carrier, a bot or a node is [refunded](super::refunds).
 //!
-//! Invariants: only the end of its present call moves a task on; an opt-out holds before anybody else is dialled.
+//! Invariants: only the end of its current call advances a task; an opt-out takes effect before the next call is
+//! dialled.
 
 use strowger_model::breaker::dial::{Refund, Refunds};
 use strowger_model::call::cdr::CdrRow;
@@ -25,11 +25,12 @@ use strowger_state::store::read_row;
 use crate::Engine;
 use crate::desktop::outcomes::check_text;
 
-/// The value with which a flow says that the caller wants no more calls of campaigns: it is then `yes`.
+/// The flow variable that opts the caller out of campaign calls when set to `yes`.
 const OPT_OUT: &str = "opt_out";
 
 impl Engine {
     pub(crate) fn advance_tasks(&mut self, rows: &mut dyn Rows) {
+        // The cursor processes each CDR once, including those that this loop adds when an opt-out cancels other calls.
         while let Some(cdr) = self.state.batch.cdrs.get(self.state.batch.tasks.records) {
             self.state.batch.tasks.records += 1;
             if let Some(own) = cdr.task.clone() {
@@ -42,7 +43,7 @@ impl Engine {
     }
 
     fn task_called(&mut self, rows: &mut dyn Rows, own: &CallTask, cdr: &CdrRow) {
-        // Before the task is read: it may have been erased.
+        // Count the call first, since the task may have been erased.
         let is_abandoned = self.count_call_end(rows, own, cdr);
         let Some(before) = read_task(rows, &cdr.tenant, own.id) else {
             self.opt_out_without_task(rows, cdr);
@@ -102,6 +103,7 @@ impl Engine {
         let trunk = cdr.outbound_trunk().map(|name| (cdr.tenant.clone(), name.clone()));
         let outage = trunk.and_then(|trunk| self.trunk_outage(&trunk));
         Some(match cdr.dial_result().filter(|_| self.has_level(3))? {
+            // While every call gets the same response, it says nothing about this number.
             DialResult::InvalidNumber if outage.is_some_and(|open| open.run_status.is_some()) => DialResult::Failed,
             DialResult::Answered if cdr.first_answered_at().is_none() && !self.has_reached_callee(task, cdr) => {
                 DialResult::Failed
@@ -120,7 +122,7 @@ impl Engine {
         Some(())
     }
 
-    /// Writes a task after an attempt. If the customer wants no more calls, that holds for all campaigns.
+    /// Writes a task after an attempt. A do-not-call result also adds the number to the DNC list.
     fn move_on(&mut self, rows: &mut dyn Rows, before: &Task, task: Task, call: CallId) {
         let refuses = task.state == TaskState::Never && before.state != TaskState::Never;
         let (tenant, number) = (task.tenant.clone(), task.number);
@@ -132,8 +134,8 @@ impl Engine {
         }
     }
 
-    /// The agent's phone was not answered, or no line was free: the customer has noticed nothing, and this was no
-    /// attempt.
+    /// Handles a call that never reached the trunk, because the agent did not answer or no channel was free. The
+    /// customer noticed nothing, so it does not count as an attempt.
     fn not_dialled(&mut self, rows: &mut dyn Rows, task: &mut Task, cdr: &CdrRow, is_present: bool) {
         let now = self.state.meta.now;
         self.forget_attempt(rows, task, cdr.call);
@@ -150,10 +152,12 @@ impl Engine {
         let tries = task.tries;
         let due = match task.agreed.take() {
             Some(agreed) => agreed,
+            // Unless the agent merely missed the call, the task is delayed, or it would be offered again immediately.
             None if was_taken || is_skipped => now.plus(limits::TASK_REST_MS),
             None => now,
         };
         task.reschedule(due);
+        // `reschedule` resets `tries`, but the earlier attempts still count.
         task.tries = tries;
         if is_skipped {
             "skipped in preview".clone_into(&mut task.note);
@@ -163,18 +167,19 @@ impl Engine {
         self.task_event("task.again", task, Some(cdr.call));
     }
 
-    /// The agent's phone was not answered. An agent who leaves calls alone that the exchange gives is paused. This is
-    /// noted before callers are offered to agents, and not with the record.
+    /// Counts a dialer-assigned call that the agent did not answer; repeated misses pause the agent. Runs before queued
+    /// callers are assigned, not when the CDR is written.
     pub(crate) fn task_offer_missed(&mut self, id: CallId) {
         if let Some(key) = self.given_to(id) {
             self.count_missed(&key, limits::PACED_CALLS_MISSED);
             if let Some(agent) = self.state.agents.get_mut_quietly(&key) {
+                // A callee cannot wait for this agent, who gets only progressive calls until the next prompt answer.
                 agent.answers_promptly = false;
             }
         }
     }
 
-    /// The agent has picked up, so that earlier calls were not missed in a row with later ones.
+    /// Resets the agent's count of consecutive missed calls, and records whether the answer was prompt.
     pub(crate) fn task_offer_answered(&mut self, id: CallId) {
         let key = self.given_to(id);
         let call = self.state.calls.get(&id).filter(|call| call.pacing_result().is_some());
@@ -193,13 +198,13 @@ impl Engine {
         Some((call.tenant.clone(), task.agent.clone()))
     }
 
-    /// Decides what follows an attempt: by the outcome that the agent has chosen, or else by the dial result.
+    /// Decides what follows an attempt, from the agent's outcome or else from the dial result.
     fn next_step(&mut self, task: &mut Task, cdr: &CdrRow) {
         let now = self.state.meta.now;
         let site = self.site(&task.tenant).cloned();
         let spec = site.as_ref().and_then(|site| site.campaign(&task.campaign));
         let retry = task.outcome().and_then(|outcome| self.outcome_rule(spec?, outcome));
-        // A campaign that has left the site may come back with its tasks.
+        // A removed campaign may be restored with its tasks.
         let attempts = spec.map_or(u32::MAX, |spec| spec.attempts);
         let delay_ms = spec.map_or(Some(limits::TASK_REST_MS), |spec| task.redial_delay_ms(spec));
         task.note.clear();
@@ -231,7 +236,7 @@ impl Engine {
                 let note = std::mem::take(&mut task.note);
                 task.reschedule(due);
                 task.note = note;
-                // A talk, or a time on which both have agreed, begins the count anew.
+                // A connected call or an agreed callback resets the attempt count.
                 if !is_answered && task.agreed.is_none() {
                     task.tries = tries;
                 }
@@ -245,7 +250,7 @@ impl Engine {
         self.task_event(kind, task, Some(cdr.call));
     }
 
-    /// An agent has chosen an outcome after the call, which may change what follows it.
+    /// Applies an outcome chosen after the call, which may change the task's next step.
     pub(crate) fn apply_task_outcome(&mut self, rows: &mut dyn Rows, cdr: &CdrRow) {
         let own = cdr.task.as_ref();
         let Some(before) = own.and_then(|own| read_task(rows, &cdr.tenant, own.id)) else {
@@ -257,7 +262,7 @@ impl Engine {
         let Some(attempt) = task.attempt_mut(cdr.call) else {
             return;
         };
-        // Notes are written about calls as well.
+        // The summary also changes for notes, which leave the outcome as it is.
         if attempt.outcome == outcome {
             return;
         }
@@ -268,11 +273,11 @@ impl Engine {
         let last = task.attempts.last().map(|last| last.call);
         let is_over = task.call().is_none() && task.state != TaskState::Never;
         if last == Some(cdr.call) && is_over {
-            // A time that was promised at the end of the talk counts, and not the one by the outcome.
+            // A callback time agreed at wrap-up overrides the outcome's retry rule.
             task.is_last |= task.agreed.is_none() && self.has_other_case_task(rows, &task);
             self.next_step(&mut task, cdr);
         }
-        // Somebody may have called again before the agent chose the outcome.
+        // The opt-out applies even if another attempt began before the outcome was chosen.
         let refuses = self.refuses_by(&task, outcome.as_deref()) && task.state != TaskState::Never;
         let number = task.number;
         self.move_on(rows, &before, task, cdr.call);
@@ -309,6 +314,7 @@ impl Engine {
         if wishes.len() > limits::OPT_OUTS_PER_COMMAND {
             return Err(Rejection::Conflict("these are too many at once".to_owned()));
         }
+        // All requests are validated first, so that a rejected command changes nothing.
         for wish in &wishes {
             check_text("the reason", &wish.why, limits::TASK_TEXT_BYTES)?;
         }
@@ -382,7 +388,7 @@ impl Engine {
             let owner = client.map(|client| ("client", Value::from(client.as_str())));
             self.event("optout.added", "", fields.into_iter().chain(owner));
         } else if let Some(mut entry) = known.filter(OptOut::is_from_sms) {
-            // This request outlasts a START.
+            // An SMS START must not undo this opt-out.
             entry.sms_stops.clear();
             self.writer(rows).put(Table::OptOut, &key, &entry);
         }
@@ -405,7 +411,7 @@ impl Engine {
         }
     }
 
-    /// A number may be dialled for campaigns again. Tasks that have ended stay so.
+    /// Removes a number from a DNC list. Closed tasks stay closed.
     pub(crate) fn opt_in(
         &mut self,
         rows: &mut dyn Rows,
@@ -423,7 +429,7 @@ impl Engine {
         Ok(())
     }
 
-    /// A flow may have set the value that says that the caller wants no more calls of campaigns.
+    /// Queues an opt-out if a flow has just set the opt-out variable.
     pub(crate) fn detect_flow_opt_out(&mut self, id: CallId, run: &ScriptRun) {
         let says_so = |run: &ScriptRun| run.values.get(OPT_OUT).is_some_and(|value| value == "yes");
         let call = self.state.calls.get(&id).filter(|_| says_so(run));

@@ -1,8 +1,8 @@
-//! Spends a predictive plan on all campaigns that [share](super::sharing) its agents, so that the order and speed of
-//! their pacers do not decide who dials.
+//! Distributes a predictive plan over all campaigns that [share](super::sharing) its agents, so that the order and
+//! speed of their pacers do not decide which one dials.
 //!
 //! The plan becomes a budget of expected answers. A surplus call costs its campaign's answer rate, and needs that
-//! campaign's own abandon allowance. A call with a reserved agent costs a whole answer.
+//! campaign's own abandon budget. A call with a reserved agent costs a whole answer.
 
 use strowger_model::command::{Rejection, Reply, TaskReply};
 use strowger_model::ids::{AgentId, CampaignName, TenantKey};
@@ -49,6 +49,7 @@ impl Engine {
         let own_cost = self.surplus_cost(planner);
         let mut budget = own_cost.saturating_mul(u32::try_from(calls).unwrap_or(u32::MAX));
         // Each call stands for one agent, so campaigns compete only for the part of the pool that they share.
+        // Seeded by the log index, so that every node draws the same agent.
         let draw = usize::try_from(splitmix64(self.state.meta.index) >> 32).unwrap_or(0);
         let agents = pool.iter().cycle().skip(draw % pool.len().max(1));
         for agent in agents.take(limits::CALLS_PER_PACE) {
@@ -56,6 +57,7 @@ impl Engine {
             campaigns.retain(|(name, _)| self.dials_for(agent, name));
             let cost = self.dial_in_turn(rows, (planner, pool.as_slice()), &campaigns)?;
             budget = budget.saturating_sub(cost.unwrap_or(own_cost));
+            // Rounds to the nearest whole call, since other campaigns' costs do not divide the budget evenly.
             if budget <= own_cost / 2 {
                 break;
             }
@@ -74,6 +76,7 @@ impl Engine {
         if let Reply::Task(TaskReply::Begun { call, .. }) =
             self.take_next_task(rows, agent, campaign, TaskRequest::Paced)?
         {
+            // The call may belong to another campaign, and the plan must still become stale.
             self.campaign_row_mut(planner).dialer.last_call = Some(call);
         }
         Ok(())
@@ -111,17 +114,18 @@ impl Engine {
     ) -> Result<Option<u32>, Rejection> {
         let found = self.next_eligible_task(rows, key, Outreach::Call)?;
         let is_predictive = self.campaign_spec(key).is_some_and(|spec| spec.pace == DiallingMode::Predictive);
-        // The forecast holds only for a callee whom any agent of the pool can take.
+        // The forecast holds only if every agent in the pool can take the call.
         let is_covered = pool.iter().all(|agent| self.dials_for(agent, &key.1));
         if is_predictive && is_covered && !found.needs_agent && self.surplus_allowance(key) > 0 {
             let call = self.campaign_anchor().and_then(|anchor| self.dial_unattended(rows, found, anchor));
             let call = call.ok_or_else(|| Rejection::Conflict("no node can call now".to_owned()))?;
+            // Makes the plan stale even if the call belongs to another campaign.
             self.campaign_row_mut(planner).dialer.last_call = Some(call);
             return Ok(Some(self.surplus_cost(key)));
         }
         let mut ready = self.ready_for_campaign(planner);
         if ready.len() == 1 && self.surplus_calls_for(pool).next().is_some() {
-            // The ringing calls count on the last free agent.
+            // The last free agent is needed for the calls that are ringing.
             return Ok(None);
         }
         ready.retain(|agent| self.dials_for(agent, &key.1));
@@ -135,7 +139,7 @@ impl Engine {
         result
     }
 
-    /// The progressive and predictive campaigns that are calling, in the order of the site.
+    /// The active progressive and predictive campaigns, in site order.
     fn automatic_campaigns<'s>(&self, site: &'s Site) -> Vec<(&'s CampaignName, &'s CampaignSpec)> {
         let mut campaigns: Vec<_> = site.records.campaigns.iter().collect();
         campaigns.retain(|(name, spec)| {

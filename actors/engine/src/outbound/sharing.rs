@@ -31,7 +31,7 @@ impl Turn {
         self.0.front().map(|first| first.key.clone())
     }
 
-    /// That campaign cannot dial, and leaves the call to the others.
+    /// Skips the front campaign, which cannot dial.
     pub(crate) fn pass(&mut self) {
         self.0.pop_front();
     }
@@ -61,7 +61,8 @@ impl Engine {
         Turn(contenders.into())
     }
 
-    /// The first campaign has taken the call. A priority lead competes only with others, so it runs up no debt.
+    /// Debits the front campaign for the call. A priority lead competes only with other priority leads, so it incurs no
+    /// debt to the rest.
     pub(crate) fn charge_turn(&mut self, turn: &Turn) {
         let Some(winner) = turn.0.front() else {
             return;
@@ -70,6 +71,7 @@ impl Engine {
         let total: i64 = peers.clone().map(|one| one.weight).sum();
         for other in peers.skip(1) {
             let share = CALL_CREDIT * other.weight / total;
+            // The same rounded share is credited and debited, so the credits always sum to the same total.
             self.campaign_row_mut(&other.key).credit += share;
             self.campaign_row_mut(&winner.key).credit -= share;
         }

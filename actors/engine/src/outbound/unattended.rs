@@ -1,4 +1,5 @@
-//! Dials a campaign task without an agent. One commit records the attempt and creates the call, so nobody is dialled twice.
+//! Dials a campaign task without an agent. One commit records the attempt and creates the call, so no task is dialled
+//! twice.
 
 use strowger_model::acd::stages::callback_dial::Anchor;
 use strowger_model::call::stage::{Outdial, Stage};
@@ -17,7 +18,7 @@ use crate::crm::customers::set_call_customer;
 use crate::outbound::eligibility::EligibleTask;
 
 impl Engine {
-    /// Dials an eligible task. `None` if no trunk took the call, which then is no attempt.
+    /// Dials an eligible task. Returns `None` if no trunk accepted the call, which does not count as an attempt.
     pub(crate) fn dial_unattended(
         &mut self,
         rows: &mut dyn Rows,
@@ -45,6 +46,8 @@ impl Engine {
             self.event("call.customer", id, [("customer", Value::from(customer.profile.id.as_str()))]);
         }
         self.state.calls.insert(call);
+        // Recorded before dialling, so that the trunk selection sees the campaign. If no trunk is tried, the end of the
+        // call removes the attempt.
         self.begin_task_attempt(rows, (task, number), id, (&AgentId::from(""), true));
         if self.dial_out(id, None).is_err() {
             self.close_call(id, (Disposition::Failed, Cause::CONGESTION));

@@ -10,7 +10,7 @@ use strowger_model::ports::Rows;
 use crate::Engine;
 
 impl Engine {
-    /// Handles an inbound e-mail that is an opt-out. An agent sees it only if it may say more.
+    /// Handles an inbound opt-out e-mail. It is routed to an agent only if it may contain more than the opt-out.
     pub(crate) fn unsubscribe_sender(
         &mut self,
         rows: &mut dyn Rows,
@@ -33,7 +33,7 @@ impl Engine {
         Some(())
     }
 
-    /// `None` if it is no opt-out; true if it says nothing else.
+    /// `None` if the message is not an opt-out; `Some(true)` if it contains nothing else.
     fn classify_opt_out(&self, rows: &dyn Rows, tenant: &TenantId, new: &InboundMessage) -> Option<bool> {
         let in_subject = is_unsubscribe(&new.subject);
         if !in_subject && !new.content.text.lines().any(is_unsubscribe) {
@@ -50,7 +50,8 @@ impl Engine {
             && earlier
                 .as_ref()
                 .is_none_or(|row| row.direction == Direction::In || base_subject(&row.subject) != subject);
-        // "STOP" under the sender's own subject, or to an agent, is about that matter.
+        // "STOP" under the sender's own subject, or in a thread with an agent, refers to that topic and not to
+        // mailings.
         let is_new_topic = has_topic && subject == new.subject.trim();
         let is_about_mail = !is_new_topic && !is_with_agent || earlier.is_some_and(|row| row.campaign.is_some());
         let in_body = keyword.is_some_and(|line| is_about_mail || !reply_text::is_one_of(line, "stop"));
@@ -60,7 +61,7 @@ impl Engine {
     }
 }
 
-/// The decision of feature level 2.
+/// The classification used at feature level 2.
 fn classify_when_sealed(new: &InboundMessage) -> Option<bool> {
     let mut lines = new.content.text.lines().filter(|line| !line.trim().is_empty() && !line.starts_with('>'));
     let in_body = lines.next().is_some_and(is_unsubscribe);

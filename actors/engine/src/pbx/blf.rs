@@ -1,5 +1,5 @@
-//! Subscriptions of phones to the activity of extensions: begun, renewed and ended. Whenever
-//! something may have changed for a phone that watches, the node that tells it is woken.
+//! BLF and MWI subscriptions: creation, refresh and termination. Whenever a watched state may have changed, the
+//! notifying node is woken.
 
 use std::collections::BTreeSet;
 
@@ -16,12 +16,13 @@ use strowger_state::State;
 use crate::Engine;
 
 impl Engine {
-    /// A phone wants to be told what the phones of an extension do, goes on with that, or ends it.
+    /// Creates, refreshes or terminates a subscription.
     pub(crate) fn subscribe(&mut self, wish: Subscribe) -> Reply {
         let key = (wish.tenant.clone(), wish.by.clone(), wish.tag.clone());
         let known = self.state.subscriptions.get(&key).cloned();
         match &known {
             None if wish.is_renewal => return no_subscription(),
+            // A delayed SUBSCRIBE must not undo a newer one (RFC 3261 §12.2.2).
             Some(row) if row.cseq > wish.cseq => return Reply::Refused(Rejection::OutOfOrder),
             Some(_) | None => {}
         }
@@ -35,7 +36,7 @@ impl Engine {
         }
         let (now, index) = (self.state.meta.now, self.state.meta.index);
         let until = now.plus(u64::from(wish.expires_s.min(limits::SUBSCRIPTION_S_MAX)) * 1_000);
-        // The deadline that stands sets the next one when it fires.
+        // A pending deadline re-arms itself when it fires, so only an earlier expiry needs a new one.
         let stands = known.as_ref().map(|row| row.until);
         let row = match known {
             Some(row) => SubscriptionRow {
@@ -62,8 +63,8 @@ impl Engine {
         Reply::Done
     }
 
-    /// Checks that there is room for a further subscription. At the limit of an extension the oldest
-    /// one to the same thing leaves: it is probably that of a phone that has restarted since.
+    /// Checks the subscription limits. At the limit, the subscriber's oldest subscription to the same target and event
+    /// is evicted, since it probably belongs to a phone that has rebooted.
     fn admit_subscription(&mut self, wish: &Subscribe) -> Result<(), Rejection> {
         let (tenant, by) = (&wish.tenant, &wish.by);
         let site = self.site(tenant);
@@ -91,8 +92,7 @@ impl Engine {
         Ok(())
     }
 
-    /// A phone does not know its subscription any more, or does not answer. Nothing happens if it has
-    /// renewed the subscription since.
+    /// Ends a subscription that the phone no longer recognises or responds to, unless it has been refreshed since.
     pub(crate) fn subscription_lost(&mut self, key: &SubscriptionKey, renewed: u64) -> Reply {
         let row = self.state.subscriptions.get(key);
         if row.is_none_or(|row| row.renewed != renewed) {
@@ -118,12 +118,12 @@ impl Engine {
             return;
         };
         let watched = (row.tenant, row.watched);
-        // Its phone is told that it has ended.
+        // Triggers the terminating NOTIFY.
         self.wake_watchers(&watched);
         remove_member(&mut self.state.watched, &watched, key);
     }
 
-    /// Ends the subscriptions of extensions and to extensions that have left the site.
+    /// Ends the subscriptions by or to extensions that were removed from the site.
     pub(crate) fn reconcile_subscriptions(&mut self, site: &Site) {
         let is_there = |extension: &Extension| site.extensions.contains_key(extension);
         let gone = self.state.subscriptions.keys_if(|_, row| {
@@ -132,15 +132,15 @@ impl Engine {
         gone.iter().for_each(|key| self.end_subscription(key));
     }
 
-    /// Ends all subscriptions: in a cluster founded from a backup the numbers of reports begin anew.
-    /// Phones subscribe again when they renew.
+    /// Ends all subscriptions, since NOTIFY sequence numbers start over in a restored cluster. Phones resubscribe at
+    /// their next refresh.
     pub(crate) fn clear_subscriptions(&mut self) {
         let all: Vec<_> = self.state.subscriptions.keys().cloned().collect();
         all.iter().for_each(|key| self.end_subscription(key));
     }
 
-    /// The same for all extensions whose phones may do something else after this entry. Calls that
-    /// have ended in it have said so themselves (`vacate_leg`).
+    /// Wakes the watchers of every extension whose state this entry may have changed. Calls that ended in it have
+    /// already done so (`vacate_leg`).
     pub(crate) fn wake_all_watchers(&mut self) {
         if self.state.watched.is_empty() {
             return;

@@ -1,7 +1,7 @@
-//! Opening hours: the times worked out for them, and an operator's override.
+//! Business hours: precomputed open intervals and manual overrides.
 //!
-//! Invariants: each of the hours of a site in force has a row, and no others have. Before a
-//! command is carried out, each row notes whether its hours are open at that time.
+//! Invariants: exactly the schedules of the active site have a row. Before a command is executed, each row records
+//! whether its schedule is open at that time.
 
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::deadline::Deadline;
@@ -14,7 +14,7 @@ use strowger_model::time::TimeMs;
 use crate::Engine;
 
 impl Engine {
-    /// Puts the hours of a site in force. Overrides stay.
+    /// Applies a site's schedules, preserving overrides.
     pub(crate) fn reconcile_hours(&mut self, tenant: &TenantId, site: &Site, times: Vec<OpenTimes>) {
         self.state.hours.remove_if(|(of, name), _| of == tenant && !site.hours.contains_key(name));
         for name in site.hours.keys() {
@@ -38,7 +38,7 @@ impl Engine {
         self.update_hours_state();
     }
 
-    /// Works out when hours have to be looked at next.
+    /// Computes when the next schedule check is due.
     pub(crate) fn index_hours(&mut self) {
         self.state.hours_due = self.state.hours.values().map(|row| row.look_at).min();
     }
@@ -58,6 +58,7 @@ impl Engine {
             let turned = open != row.noted;
             row.noted = open;
             if counts_closures {
+                // The closed time so far is carried over, because `since` restarts at each check.
                 row.closed = ClosedTime { completed_ms: row.closed.total_at(now), since: (!open).then_some(now) };
             }
             row.look_at = row.next_check_at(now);
@@ -78,15 +79,15 @@ impl Engine {
         self.update_hours_state();
     }
 
-    /// The date has stepped.
+    /// Re-evaluates all schedules after a clock step.
     pub(crate) fn recheck_all_hours(&mut self) {
         for key in self.state.hours.keys().cloned().collect::<Vec<_>>() {
             self.look_at_hours(&key);
         }
     }
 
-    /// Takes in times that reach further. Times that were worked out from another site, or reach
-    /// less far than the known ones, change nothing, unless the date has stepped back.
+    /// Extends the precomputed open intervals. Intervals computed from another site version, or that do not reach
+    /// beyond the stored ones, are ignored unless the clock has stepped back.
     pub(crate) fn extend_open_times(&mut self, tenant: &TenantId, site_version: u64, times: Vec<OpenTimes>) -> Reply {
         let current = self.state.sites.get(tenant).map(|row| row.version);
         if current != Some(site_version) {
@@ -106,7 +107,7 @@ impl Engine {
         Reply::Done
     }
 
-    /// Opens or closes hours until a given time, or ends such an override.
+    /// Forces a schedule open or closed until a given time, or clears the override.
     pub(crate) fn override_hours(
         &mut self,
         tenant: &TenantId,

@@ -1,10 +1,8 @@
-//! Calls that a person or program begins for an extension: its phones ring first, then the number
-//! is called as if the extension had dialled it. Or nobody is called, and a recording is played there, or
-//! a text spoken.
+//! Click-to-dial: a user or API client originates a call for an extension. Its phones ring first, then the number is
+//! dialled on its behalf. Alternatively, a recording or TTS text is played to it.
 //!
-//! Invariants: the number must be one that the extension may dial, and no emergency number or
-//! feature code, which are dialled at a phone; only a call that rings elsewhere is picked up in this way
-//! too. The extension has one call more, and pays for it.
+//! Invariants: the extension must be allowed to dial the number. Emergency numbers and feature codes, except call
+//! pickup, must be dialled from a phone. The call counts against the extension's limits and is billed to it.
 
 use strowger_model::acd::stages::callback_dial::Anchor;
 use strowger_model::call::stage::Stage;
@@ -47,7 +45,7 @@ impl Engine {
         }
     }
 
-    /// Begins a call for an extension: its phones ring, and the number is called once one of them has answered.
+    /// Originates a call for an extension: its phones ring, and the number is dialled once one answers.
     pub(crate) fn begin_dial(
         &mut self,
         rows: &dyn Rows,
@@ -102,7 +100,7 @@ impl Engine {
         let until = self.state.meta.now.plus(wish.options.ring_ms());
         call.caller_id = wish.options.caller_id;
         call.stage = Stage::originating(until, wish);
-        // The caller's leg follows with the answer.
+        // The leg that answers becomes the caller's leg.
         call.legs.clear();
         let fields = endpoints(call.from.number.as_str(), call.to.as_str());
         if let Some(training) = training {
@@ -122,10 +120,10 @@ impl Engine {
         Ok((id, legs.first().copied().unwrap_or_default()))
     }
 
-    /// The extension has answered, and the other side is called. Returns how the call ends if that
-    /// is not possible any more.
+    /// Dials the destination once the extension has answered. Returns the call's ending if that is no longer possible.
     pub(crate) fn dial_destination(&mut self, id: CallId, called: Option<E164>) -> Option<(Disposition, Cause)> {
         let call = self.state.calls.get(&id)?;
+        // The hours and the route are checked again, since either may have changed while the phone rang.
         if self.comes_too_late(call) {
             return Some((Disposition::Rejected, Cause::CLOSED));
         }
@@ -145,7 +143,7 @@ impl Engine {
         }
     }
 
-    /// True for a call for a campaign whose hours have closed while the agent's phone rang.
+    /// Whether a campaign's calling hours ended while the agent's phone was ringing.
     pub(crate) fn comes_too_late(&self, call: &CallRow) -> bool {
         let site = self.site(&call.tenant);
         let opens = call.task.as_ref().and_then(|task| {
@@ -155,17 +153,17 @@ impl Engine {
     }
 }
 
-/// Refuses a recording of another tenant.
+/// Rejects a recording of another tenant.
 fn check_recording(rows: &dyn Rows, tenant: &TenantId, recording: RecordingId) -> Result<(), Rejection> {
     let row = read_row::<RecordingRow>(rows, Table::Recording, &recording.0.to_be_bytes());
-    // The answer is the same for one that never existed.
+    // Indistinguishable from a recording that does not exist.
     if row.is_none_or(|row| row.tenant != *tenant) {
         return Err(Rejection::NotFound(format!("recording {recording}")));
     }
     Ok(())
 }
 
-/// Why nobody can dial this for an extension.
+/// The reason why click-to-dial cannot call this destination, if any.
 fn refused(extension: &Extension, to: &str, destination: &Destination) -> Option<String> {
     match destination {
         Destination::Extension(_)

@@ -1,7 +1,8 @@
-//! Customer-first calls: an external number is called, and on its answer an extension, queue, ring group or IVR.
+//! Customer-first calls: an external number is dialled, and on answer it is connected to an extension, queue, ring
+//! group or IVR.
 //!
-//! An extension pays for the call, and becomes its caller by answering. Without one, only numbers that a callback may
-//! reach are dialled. Nobody is on the line when the customer answers, so the DNC lists apply.
+//! An extension is billed for the call, and becomes its caller by answering. Without an extension, only numbers
+//! permitted for callbacks are dialled. No agent is on the line when the customer answers, so the DNC lists apply.
 
 use strowger_model::call::control::{ControlError, CustomerFirst};
 use strowger_model::call::stage::{Outdial, Stage};
@@ -38,6 +39,7 @@ impl Engine {
             ..CallArrived::new(tenant, address, node, epoch, from, wish.extension.to_string())
         };
         let party = self.match_customer(rows, &arrived);
+        // The second party may be a queue, ring group or IVR, which is not billed as an extension.
         arrived.from.extension.take_if(|number| !site.extensions.contains_key(&*number));
         let mut call = self.new_call(arrived);
         let (id, until) = (call.id, self.state.meta.now.plus(wish.options.ring_ms()));
@@ -103,7 +105,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Routes the customer, who has answered on `leg`. Returns how the call ends if that fails.
+    /// Routes the customer, who has answered on `leg`. On failure, returns the call's ending.
     pub(crate) fn route_answered_customer(
         &mut self,
         (id, leg): (CallId, LegId),

@@ -1,5 +1,5 @@
-//! Dials outside numbers for Follow Me, ring groups and agents. Each number has its own trunk failover, and passes the
-//! routes and limits of any outbound call.
+//! Dials external numbers for Follow Me, ring groups and agents. Each number has its own trunk failover, and is subject
+//! to the routes and limits of any outbound call.
 
 use strowger_model::call::external::ExternalLeg;
 use strowger_model::call::{CallRow, DesiredLegState, ForwardInfo, ForwardReason, LegRole, LegRow};
@@ -31,7 +31,7 @@ impl Engine {
         self.dial_external(id, forwarded, ExternalDial { leg, agent: None })
     }
 
-    /// Rings an agent's outside number, under the limits of the agent's own extension.
+    /// Rings an agent's external number, under the limits of the agent's extension.
     pub(crate) fn ring_outside_agent(&mut self, id: CallId, key: &TenantKey<AgentId>) -> Option<LegId> {
         let spec = self.agent_spec(key)?;
         let to = spec.outside.number.clone()?;
@@ -41,7 +41,7 @@ impl Engine {
         self.dial_external(id, forwarded, ExternalDial { leg, agent: Some(key.1.clone()) })
     }
 
-    /// Dials the number of a leg that was lost with its node, from the first trunk on.
+    /// Redials a leg that was lost with its node, starting from the first trunk.
     pub(crate) fn redial_external(&mut self, id: CallId, lost: &LegRow) -> Option<LegId> {
         self.dial_external(id, lost.forwarded.clone(), ExternalDial::repeating(lost, None)?)
     }
@@ -66,10 +66,11 @@ impl Engine {
         Some(self.state.calls.get(&id)?.legs.last()?.id)
     }
 
-    /// True if the number is in this call already, or has diverted another call back to us as this one.
+    /// Whether the number is already in this call, or this call is another of our calls that the number diverted back
+    /// to us.
     ///
-    /// Carriers drop the headers that would prove a loop, so it is recognised by the caller ID. If they replace that too,
-    /// the second and third call share theirs, and the loop ends there.
+    /// Carriers drop the headers that would prove a loop, so it is detected by caller ID. If they replace that too, the
+    /// second and third calls share one, and the loop ends there.
     fn would_loop(&self, call: &CallRow, to: &str, via: Option<&ForwardInfo>) -> bool {
         let Some(site) = self.site(&call.tenant) else {
             return false;

@@ -29,6 +29,7 @@ impl Engine {
                 let limit = self.predict_limit(&key.0, &from, number);
                 matches!(limit, Some((_, Limit::Numbers)))
             };
+            // Validated as if all hours were open, so that the result does not depend on the time of the change.
             let destination = site.map(|site| route(site, |_| true, &from, to));
             matches!(&destination, Some(Destination::Extension(other)) if *other != key.1)
                 || matches!(&destination, Some(Destination::Trunk { number, .. }) if !is_barred(number))
@@ -54,6 +55,7 @@ impl Engine {
     ) -> Option<()> {
         let settings = self.follow_me_of(key)?;
         let (now, phones) = (self.state.meta.now, self.extension_targets(key));
+        // The delay only gives the extension's own phones a head start.
         let delay_ms = if phones.is_empty() { 0 } else { settings.delay_ms };
         let until = now.plus(delay_ms + settings.ring_ms);
         let ring = FollowMeRing {

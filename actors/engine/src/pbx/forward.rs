@@ -1,11 +1,9 @@
-//! Calls that go on from an extension to another number: because the extension forwards them
-//! (`reach`), or because a phone that rang names another number (3xx, RFC 3261
-//! §8.1.3.4). The caller never hears of it.
+//! Call forwarding, by an extension's settings or by a phone's redirect (3xx, RFC 3261 §8.1.3.4). It is transparent to
+//! the caller.
 //!
-//! Invariants: a forward leads only where the forwarding extension may dial itself, never to an
-//! emergency number, and never to an extension where the call has been; so many extensions may
-//! forward a call one after the other and no more; the other phones of an extension ring on when
-//! one of them forwards.
+//! Invariants: a forward goes only where the forwarding extension may dial, never to an emergency number, and never to
+//! an extension that the call has already visited; the length of a forwarding chain is bounded; an extension's other
+//! phones keep ringing when one of them redirects.
 
 use strowger_model::call::stage::Stage;
 use strowger_model::call::{Caller, Cause, ForwardInfo, ForwardReason, ForwardTargets, LegRole, LegRow};
@@ -20,7 +18,7 @@ use strowger_state::pbx::forward::is_forwarded_by;
 use crate::Engine;
 
 impl Engine {
-    /// Notes where a phone sends its calls, best first. To be called before its leg ends.
+    /// Records a phone's redirect targets, in order of preference. Must be called before its leg ends.
     pub(crate) fn record_redirect(&mut self, id: CallId, leg: LegId, to: Vec<String>) {
         let Some(call) = self.state.calls.get(&id) else {
             return;
@@ -28,8 +26,7 @@ impl Engine {
         // A cancelled leg is not forwarded.
         let row = call.leg(leg).filter(|leg| is_ringing_leg(leg));
         let Some(LegRole::Extension(by)) = row.map(|leg| leg.role.clone()) else {
-            // Agents' phones do not forward: an agent who does not take an offer has no say in
-            // where the caller goes.
+            // Redirects from agent legs are ignored: the queue decides where a declined offer goes.
             return;
         };
         if to.is_empty() || !call.may_forward() {
@@ -50,8 +47,8 @@ impl Engine {
         call.forward = Some(forward);
     }
 
-    /// Notes a forward that the call cannot follow, so that its record and events name the number: once, however
-    /// often it is tried. Two extensions may forward to each other on purpose, which is no mistake.
+    /// Records a failed forward in the CDR and emits an event, once per target. Mutual forwarding between two
+    /// extensions may be deliberate, so it is not reported.
     pub(crate) fn record_failed_forward(&mut self, id: CallId, forwarded: &ForwardInfo) {
         let Some(call) = self.state.calls.get(&id) else {
             return;
@@ -75,8 +72,8 @@ impl Engine {
         self.event("call.not_forwarded", id, fields);
     }
 
-    /// Takes the next number out of the list. One that ends the ringing, because it leads into a
-    /// queue for example, has to wait until the other phones have stopped.
+    /// Pops the next forward target. A target that ends the ringing stage, such as a queue, waits until the other
+    /// phones have stopped.
     pub(crate) fn next_forward(&mut self, id: CallId) -> Option<ForwardInfo> {
         let call = self.state.calls.get(&id)?;
         let forward = call.forward.as_ref()?;
@@ -95,7 +92,7 @@ impl Engine {
         self.state.calls.get_mut(&id)?.forward.as_mut()?.pop_next()
     }
 
-    /// Where a number leads for the extension that forwards.
+    /// Routes a forward target with the forwarding extension's permissions.
     pub(crate) fn route_forward(&self, id: CallId, by: &Extension, to: &str) -> Destination {
         let call = self.state.calls.get(&id);
         let found = call.and_then(|call| Some((&call.tenant, self.site(&call.tenant)?)));
@@ -107,15 +104,14 @@ impl Engine {
         self.or_direct_voicemail(site, &from, to, routed)
     }
 
-    /// True if a caller has left this queue within the present command.
+    /// Whether the caller left this queue during the current command.
     pub(crate) fn has_just_left_queue(&self, id: CallId, queue: &QueueName) -> bool {
         let call = self.state.calls.get(&id);
         let mut exits = call.into_iter().flat_map(|call| &call.exits);
         exits.any(|exit| exit.queue == *queue && exit.at == self.state.meta.now)
     }
 
-    /// True if a call that was forwarded like this has been at an extension before: it called,
-    /// rang, or forwarded the call.
+    /// Whether a forwarded call has already visited the extension, as caller, callee or forwarder.
     pub(crate) fn is_forwarding_loop(&self, id: CallId, extension: &Extension, forwarded: &ForwardInfo) -> bool {
         let Some(call) = self.state.calls.get(&id) else {
             return false;
@@ -132,15 +128,14 @@ impl Engine {
         self.end_legs(id, Cause::NO_ANSWER, is_ringing_leg);
     }
 
-    /// Phones ring for a call that was forwarded: for as long as for any other.
+    /// Gives a forwarded call the full default ring time.
     pub(crate) fn restart_ring_timeout(&mut self, id: CallId) {
         let until = self.state.meta.now.plus(limits::EXTENSION_RING_MS);
         self.set_stage(id, Stage::ringing(until));
         self.state.set_deadline(until, Deadline::Call(id));
     }
 
-    /// Puts a number back to which the call was forwarded: the attempt did not fail, its node was
-    /// lost.
+    /// Puts a forward target back on the list after its attempt was lost with its node.
     pub(crate) fn requeue_forward(&mut self, id: CallId, forwarded: Option<&ForwardInfo>) {
         let call = self.state.calls.get_mut(&id);
         let Some((call, forwarded)) = call.zip(forwarded) else {

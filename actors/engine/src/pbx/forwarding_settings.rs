@@ -1,7 +1,7 @@
-//! Settings of extensions for their calls: forwards, and do not disturb.
+//! Per-extension call forwarding and DND settings.
 //!
-//! Invariant: a forward leads where the extension could dial when it was set. What has become of
-//! the number since is looked at with each call.
+//! Invariant: the extension was allowed to dial a forward target when it was set. The target is checked again on each
+//! call.
 
 use strowger_model::call::Caller;
 use strowger_model::command::Rejection;
@@ -51,6 +51,7 @@ impl Engine {
     fn check_forward(&self, key: &TenantKey<Extension>, to: &str) -> Result<(), Rejection> {
         let extension = &key.1;
         let from = Caller::from_extension(extension.clone());
+        // Validated as if all hours were open, so that the result does not depend on the time of the change.
         let leads_to =
             self.site(&key.0).map(|site| self.or_direct_voicemail(site, &from, to, route(site, |_| true, &from, to)));
         let why = match leads_to {
@@ -112,7 +113,7 @@ impl Engine {
         }
     }
 
-    /// Forgets what extensions have set that are gone with a site, unless they may come back.
+    /// Deletes the settings of extensions removed from the site, unless a rollback may restore them.
     pub(crate) fn reconcile_forwarding(&mut self, site: &Site, leaving: RemovalMode) {
         if leaving == RemovalMode::Forgotten {
             self.state.forwarding.remove_if(|key, _| key.0 == site.tenant && !site.extensions.contains_key(&key.1));

@@ -1,4 +1,4 @@
-//! PBX features: the rules that `apply` runs.
+//! State transitions for PBX features.
 
 mod blf;
 mod blocklist;

@@ -1,6 +1,7 @@
-//! The conference moderator: waiting for one, ending with the last one, and lock, mute and remove by DTMF.
+//! Conference moderation: waiting for a moderator, ending with the last one, and DTMF controls to lock, mute and
+//! remove.
 //!
-//! Invariant: a room without a moderator is neither locked nor muted, since nobody could undo that.
+//! Invariant: a room without a moderator is neither locked nor muted, since that could not be undone.
 
 use strowger_model::call::{CallRow, Cause};
 use strowger_model::deadline::Deadline;
@@ -19,7 +20,7 @@ impl Engine {
         self.site(&call.tenant)?.room(call.room()?)
     }
 
-    /// Seats a party that has entered a room, if that is moderated.
+    /// Adds a seat for a party that joined a moderated room.
     pub(crate) fn take_seat(&mut self, id: CallId, leg: LegId, is_moderator: bool) -> Option<()> {
         let spec = self.current_room(id).cloned().unwrap_or_default();
         let conference = self.state.calls.get_mut(&id)?.conference_mut()?;
@@ -49,7 +50,7 @@ impl Engine {
         Some(())
     }
 
-    /// A party has left a room, perhaps as its last moderator. `end_with_moderator` applies only if `may_end`.
+    /// Removes a party's seat, and handles the last moderator leaving. `end_with_moderator` applies only if `may_end`.
     pub(crate) fn vacate_seat(&mut self, id: CallId, leg: LegId, may_end: bool) -> Option<()> {
         let spec = self.current_room(id).cloned().unwrap_or_default();
         let until = self.state.meta.now.plus(limits::FINAL_PROMPT_MS);
@@ -57,10 +58,11 @@ impl Engine {
         if !room.seats.remove(&leg)?.is_moderator || room.has_moderator() {
             return None;
         }
+        // No remaining participant could lift a lock or a mute-all.
         (room.is_locked, room.is_waiting) = (false, spec.wait_for_moderator);
         let was_all_muted = std::mem::take(&mut room.is_all_muted);
         for seat in room.participants_mut() {
-            // No microphone opens unannounced.
+            // Participants are never unmuted without an announcement.
             seat.is_muted |= was_all_muted;
             if may_end && spec.end_with_moderator {
                 (seat.prompt, seat.leaves_by) = (Some(Announcement::RoomEnded), Some(until));
@@ -74,7 +76,7 @@ impl Engine {
         Some(())
     }
 
-    /// Runs a keypad control; `None` if the leg has no such control.
+    /// Runs a DTMF control; `None` if the leg has no such control.
     pub(crate) fn run_room_control(&mut self, id: CallId, leg: LegId, digits: &str) -> Option<()> {
         self.state.calls.get(&id)?.moderation().filter(|room| room.controls(leg).contains(&digits))?;
         let room = self.state.calls.get_mut(&id)?.moderation_mut()?;
@@ -119,7 +121,7 @@ impl Engine {
         Some(())
     }
 
-    /// A leg has heard its prompt, and returns to the conference or is disconnected.
+    /// A leg's prompt has finished, so it rejoins the conference or is disconnected.
     pub(crate) fn room_prompt_finished(&mut self, id: CallId, leg: LegId) -> Option<()> {
         if self.state.calls.get(&id)?.moderation()?.seats.get(&leg)?.leaves_by.is_some() {
             self.mark_ending(id, leg, Cause::NORMAL);

@@ -13,7 +13,7 @@ use strowger_model::time::TimeMs;
 use crate::Engine;
 
 impl Engine {
-    /// Toggles night mode if the extension may, audits the attempt, and announces the resulting state.
+    /// Toggles night mode if the extension is authorised, audits the attempt, and announces the resulting state.
     pub(crate) fn toggle_night_mode(&mut self, id: CallId, station: &TenantKey<Extension>, hours: &HoursName) {
         let (now, key) = (self.state.meta.now, (station.0.clone(), hours.clone()));
         let spec = self.site(&key.0).and_then(|site| site.hours.get(hours));
@@ -61,8 +61,8 @@ impl Engine {
     }
 }
 
-/// The override that inverts the current state; `None` if the schedule does. An opening is never sticky: whoever
-/// arrives early must not keep the office open all night.
+/// The override that inverts the current state; `None` if the schedule already does. Forcing open is never sticky, so
+/// that an early arrival does not leave the office open all night.
 fn toggled_override(row: &HoursRow, is_sticky: bool, now: TimeMs) -> Option<Override> {
     let (open, longest) = (!row.is_open(now), now.plus(limits::OVERRIDE_MAX_MS));
     if is_sticky && !open {

@@ -1,5 +1,5 @@
-//! An extension or ring group was rung in vain: nobody answers in time, or the phones refuse. The call goes where the
-//! extension forwards it, into its mailbox, to the next members of the group, or it ends.
+//! Unanswered calls to an extension or ring group, after a ring timeout or a rejection. The call is forwarded, sent to
+//! voicemail, offered to the next group members, or ended.
 
 use strowger_model::call::{CallRow, Cause, DesiredLegState, Disposition, ForwardReason, LegRole, LegRow};
 use strowger_model::ids::{CallId, Extension, TenantKey};
@@ -10,12 +10,12 @@ use strowger_state::pbx::forward::is_forwarded_by;
 use crate::Engine;
 use crate::acd::offer::is_device_failure;
 
-/// True for a phone that named another number instead of ringing (RFC 3261 §21.3).
+/// Whether the cause is a 3xx redirect (RFC 3261 §21.3).
 fn is_redirection(cause: Cause) -> bool {
     (300..400).contains(&cause.status)
 }
 
-/// True if a phone of the party at this leg has sent the call to a number that leads nowhere.
+/// Whether a phone of this leg's extension redirected the call to an unreachable number.
 fn was_misled(call: &CallRow, leg: &LegRow) -> bool {
     let mut wrong = call.not_forwarded.iter();
     wrong.any(|one| {
@@ -25,8 +25,7 @@ fn was_misled(call: &CallRow, leg: &LegRow) -> bool {
 }
 
 impl Engine {
-    /// Sends a call on for which the phones of an extension have rung as long as the extension
-    /// wants. True if it has gone on.
+    /// Forwards a call whose extension has reached its no-answer timeout. Returns true if it was forwarded.
     pub(crate) fn forward_unanswered(&mut self, id: CallId) -> bool {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get(&id).filter(|call| call.may_forward()) else {
@@ -55,14 +54,14 @@ impl Engine {
         self.end_legs(id, cause, |leg| is_ringing_leg(leg) && leg.role == *role);
     }
 
-    /// Somebody declines at a screen while the phones of an extension ring, of which this leg is one. The
-    /// call goes on as if the phones had said that they are busy.
+    /// Declines, from the desktop, a call that is ringing at this leg's extension. It proceeds as if the phones had
+    /// responded busy.
     pub(crate) fn decline_at_extension(&mut self, id: CallId, leg: &LegRow) {
         let LegRole::Extension(extension) = &leg.role else {
             return;
         };
         self.stop_phones(id, &leg.role, Cause::BUSY);
-        // Where nobody else is called, the end of the legs says enough.
+        // Outside the ringing stage, ending the legs is enough.
         let Some(call) = self.state.calls.get(&id).filter(|call| call.is_ringing()) else {
             return;
         };
@@ -74,13 +73,13 @@ impl Engine {
         }
     }
 
-    /// A phone has not taken a call. If it was the last one of its extension that rang, the call
-    /// goes where the extension forwards such calls. True if it has gone on.
+    /// Handles a phone's rejection. If it was the extension's last ringing phone, applies the matching forward. Returns
+    /// true if the call was forwarded.
     pub(crate) fn forward_rejected(&mut self, id: CallId, leg: &LegRow) -> bool {
         let LegRole::Extension(extension) = &leg.role else {
             return false;
         };
-        // A phone that we told to stop has refused nothing.
+        // A cancelled leg is not a rejection.
         if leg.want != DesiredLegState::Alert {
             return false;
         }
@@ -88,12 +87,13 @@ impl Engine {
             return false;
         };
         // The phones of an extension are rung in one commit.
+        // The start time therefore excludes the legs of an earlier attempt at the same extension.
         let is_own = |one: &&LegRow| one.role == leg.role && one.started_at == leg.started_at;
         let own = || call.legs.iter().filter(is_own);
         if own().any(is_ringing_leg) || is_forwarded_by(call, extension) {
             return false;
         }
-        // Phones that we told to stop say nothing.
+        // Ignore the causes of cancelled legs.
         let refused = own().filter(|one| one.want == DesiredLegState::Alert);
         let causes: Vec<Cause> = refused.filter_map(|one| one.cause).collect();
         if causes.is_empty() {
@@ -104,12 +104,11 @@ impl Engine {
         self.try_forward(id, &key, when, leg.forwarded.as_ref())
     }
 
-    /// The forward for calls that the phones of an extension have refused like this.
+    /// The forwarding condition that matches these rejection causes.
     fn refused_like(&self, key: &TenantKey<Extension>, causes: &[Cause]) -> ForwardWhen {
         let row = self.state.forwarding.get(key);
         let has_other = row.is_some_and(|row| row.target_for(ForwardWhen::NoAnswer).is_some());
-        // A phone that sent the call to a wrong number is not busy: nobody answers there. Somebody may have declined at
-        // another one.
+        // A failed redirect counts as no answer, not busy, unless another phone declined.
         let is_declined = |cause: &Cause| !is_device_failure(*cause) && !is_redirection(*cause);
         if causes.iter().copied().all(is_device_failure) {
             ForwardWhen::Unreachable
@@ -120,8 +119,7 @@ impl Engine {
         }
     }
 
-    /// Takes the call to the next place its dialled party's phones named, unless one of these
-    /// rings already. True when the call has gone on.
+    /// Follows the next redirect target, unless one is already ringing. Returns true if the call was forwarded.
     pub(crate) fn follow_forward(&mut self, id: CallId) -> bool {
         while let Some(forwarded) = self.next_forward(id) {
             if self.forward_to(id, &forwarded) {
@@ -131,8 +129,8 @@ impl Engine {
         false
     }
 
-    /// Nobody has answered a group: its next member rings, or the call goes on. False unless a
-    /// group or Follow Me rings for the call.
+    /// Advances an unanswered ring group to its next member or its fallback. Returns false unless a group or Follow Me
+    /// is ringing.
     pub(crate) fn advance_ring_group(&mut self, id: CallId) -> bool {
         let group = self.state.calls.get(&id).and_then(CallRow::ring_group);
         let Some(group) = group.cloned() else {
@@ -145,7 +143,8 @@ impl Engine {
         true
     }
 
-    /// Follow Me has timed out, or no phone is left ringing: a remaining delay is skipped, or the call goes on.
+    /// Follow Me has timed out, or no phone is left ringing: skips any remaining delay, or else forwards or ends the
+    /// call.
     fn advance_follow_me(&mut self, id: CallId) -> Option<()> {
         let ringing = self.state.calls.get(&id)?.ringing()?;
         let (ring, is_timeout) = (ringing.follow_me.clone()?, ringing.until <= self.state.meta.now);
@@ -168,24 +167,23 @@ impl Engine {
         Some(())
     }
 
-    /// No phone of the dialled party is left ringing. A party that was passed on comes back; any other caller
-    /// is told the best of their answers (RFC 3261 §16.7 step 6).
+    /// Handles the failure of all callee legs. A transferred party is recalled; any other caller gets the best response
+    /// (RFC 3261 §16.7 step 6).
     ///
-    /// Unlike in step 5, a phone that answers 6xx does not speak for the others: common phones send
-    /// 603 when somebody presses "decline", and mean that phone.
+    /// Unlike step 5, a 6xx does not cancel the other branches: common phones send 603 when the user presses "decline",
+    /// and mean only that phone.
     pub(crate) fn callee_legs_failed(&mut self, id: CallId) {
         let Some(call) = self.state.calls.get(&id) else {
             return;
         };
-        // Only phones of the dialled party count: not those of agents, nor a party that has already
-        // talked.
+        // Only the dialled party's legs count, not agent legs or a party that was already connected.
         let since = call.ringing_since();
         let is_far = |leg: &&LegRow| {
             let is_party = matches!(leg.role, LegRole::Extension(_) | LegRole::Trunk(..));
             is_party && leg.want != DesiredLegState::Answer && leg.started_at >= since
         };
         let far = || call.legs.iter().filter(is_far);
-        // A leg that is to end will not take the call any more.
+        // A leg that is being ended can no longer answer.
         let rung = |leg: &LegRow| leg.is_live() && !matches!(leg.want, DesiredLegState::End(_));
         if far().any(rung) || call.awaits_redial() || self.advance_ring_group(id) {
             return;
@@ -194,7 +192,7 @@ impl Engine {
             return;
         };
         let far = || call.legs.iter().filter(is_far);
-        // A phone that was told to stop does not say why the call fails: we know that.
+        // For a cancelled leg, use our own cause instead of the phone's response.
         let causes = far().filter_map(|leg| match leg.want {
             DesiredLegState::End(Cause::ELSEWHERE) => None,
             DesiredLegState::End(cause) => Some(cause),
@@ -213,29 +211,28 @@ impl Engine {
         let beyond = far().any(beyond);
         let went_astray = far().any(|leg| was_misled(call, leg));
         let ending = match best.status {
-            // A fault between the exchange and a trunk says nothing about the number, so the caller
-            // may try again. Any other status is passed on as it came.
+            // A failure between us and a trunk is not about the number, so the caller may retry. Any other status is
+            // relayed unchanged.
             401 | 407 | 408 | 481 | 500..=599 if beyond => {
                 (Disposition::Failed, Cause { status: 503, q850: best.q850 })
             }
             404 | 405 if beyond => (Disposition::Rejected, best),
-            // Beside a phone that sent the call to a wrong number, another one may be switched off.
+            // One phone's redirect failed, and another phone may be switched off (408).
             300..=399 | 408 if went_astray => (Disposition::Failed, Cause::NOT_FORWARDED),
             486 | 600 => (Disposition::Busy, Cause::BUSY),
-            // Somebody declined; the caller hears busy.
+            // Declined; the caller gets busy.
             603 => (Disposition::Rejected, Cause::BUSY),
             408 => (Disposition::NoAnswer, Cause::NO_ANSWER),
             480 => (Disposition::NoAnswer, best),
-            // With 401, 404 or 405 a phone refuses the exchange, not the caller, who asked for an
-            // extension that exists.
+            // With 401, 404 or 405 the phone is rejecting the PBX, not the caller, who dialled a valid extension.
             401 | 404 | 405 | 407 | 481 => (Disposition::Failed, Cause::NOT_REGISTERED),
             400..=499 => (Disposition::Rejected, best),
-            // If the caller's exchange got the 6xx, it would give up its other attempts too.
+            // Relaying a 6xx would make the upstream switch abandon its other branches too.
             600..=699 => (Disposition::Rejected, Cause { status: 480, q850: best.q850 }),
-            // The exchange itself had no port or leg left: trying again soon may help.
+            // We ran out of ports or legs, so a retry may succeed.
             503 if best == Cause::CONGESTION => (Disposition::Failed, best),
-            // A failure at the far end, a redirection that leads nowhere, or a phone that answered and hung
-            // up at once: none of these statuses tells the caller anything.
+            // A far-end failure, a failed redirect, or an answer followed by an immediate hangup: none of these
+            // statuses is meaningful to the caller.
             _ => (Disposition::Failed, Cause { status: 480, q850: best.q850 }),
         };
         self.end_or_recall(id, ending);

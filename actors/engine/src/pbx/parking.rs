@@ -1,6 +1,6 @@
-//! Parking places: a party waits there until somebody dials the place, or until it comes back.
+//! Call parking: a party waits in a slot until the slot is dialled or the park timeout recalls it.
 //!
-//! Invariants: two calls are never parked at one place; no party can take all places.
+//! Invariants: a slot holds at most one call; no single party can fill all slots.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use strowger_model::pbx::transfer::TransferProgress;
 use crate::Engine;
 
 impl Engine {
-    /// True if the extension that has begun this call holds the other party of a talk.
+    /// Whether this call's originating extension has a party on hold in another call.
     pub(crate) fn has_party_on_hold(&self, id: CallId) -> bool {
         let Some(own) = self.state.calls.get(&id) else {
             return false;
@@ -31,8 +31,8 @@ impl Engine {
         })
     }
 
-    /// A phone has dialled a free place as the first step of an attended transfer. It is answered and hears music,
-    /// until its transfer button parks the party that it holds.
+    /// A phone has dialled a free slot as the first step of an attended transfer. It is answered with music on hold
+    /// until completing the transfer parks the held party.
     pub(crate) fn await_parking(&mut self, id: CallId) {
         let until = self.state.meta.now.plus(limits::TRANSFER_RING_MS);
         self.answer_in_stage(id, Stage::ringing(until));
@@ -50,7 +50,7 @@ impl Engine {
                 leg.want = DesiredLegState::End(Cause::NO_ANSWER);
             }
         }
-        // Phones that rang in vain for a party that came back would fill the row.
+        // Unanswered recall legs would otherwise fill the row.
         call.prune_unanswered_legs();
         call.stage = Stage::parked(place.clone(), until);
         self.state.set_deadline(until, Deadline::Call(id));
@@ -70,10 +70,11 @@ impl Engine {
     /// The slots that are occupied or reserved.
     pub(crate) fn taken_slots(&self, tenant: &TenantId) -> BTreeSet<&str> {
         let calls = self.state.calls.values().filter(|call| call.tenant == *tenant);
+        // A call that is being recalled keeps its slot, since it is parked there again if the recall goes unanswered.
         calls.filter_map(|call| self.parking_slot(call).or(call.reserved_slot())).collect()
     }
 
-    /// The slots that this party, as transfers name it, has filled or reserved.
+    /// The number of slots filled or reserved by a transferor.
     pub(crate) fn parked_by(&self, tenant: &TenantId, by: &str) -> usize {
         let is_own = |call: &&CallRow| {
             let last = call.transfers.last();
@@ -100,8 +101,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Nobody has answered a party that came back from its parking place: it is parked there again.
-    /// False if the site has no such place.
+    /// Re-parks a party whose recall went unanswered. Returns false if the site has no such slot.
     pub(crate) fn park_again(&mut self, id: CallId) -> bool {
         let call = self.state.calls.get(&id);
         let place = call.and_then(|call| Some((&call.tenant, &call.transfers.last()?.to)));

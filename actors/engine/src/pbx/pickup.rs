@@ -1,9 +1,9 @@
-//! Calls that somebody else takes up: one that rings at a colleague (`*8`), one at a parking place, and
-//! one that an INVITE with Replaces names (RFC 3891).
+//! Call pickup: of a call ringing at another extension (`*8`), of a parked call, and of a dialog named by an INVITE
+//! with Replaces (RFC 3891).
 //!
-//! Invariants: a call is taken up once, by the first commit that does so; an extension with a pickup
-//! group shares its calls with that group only; a call is picked up only after it has rung long
-//! enough for a person to do so; a talk is taken up only by a party of it, at another phone.
+//! Invariants: a call is picked up once, by the first commit; an extension in a pickup group can be picked up only by
+//! that group; a call must have rung long enough for a human to react; a connected call can be taken only by one of its
+//! parties, from another phone.
 
 use strowger_model::call::join::OtherLeg;
 use strowger_model::call::stage::Pickup;
@@ -16,7 +16,8 @@ use strowger_state::State;
 use crate::Engine;
 
 impl Engine {
-    /// Since when phones of an extension ring for this call; `None` if they do not, or if `by` cannot pick such a call up.
+    /// When the extension's phones started ringing for this call; `None` if they are not ringing, or if `picker` may
+    /// not pick up such a call.
     fn rings_at(&self, call: &CallRow, station: &TenantKey<Extension>, by: &Extension) -> Option<TimeMs> {
         let rings = |leg: &&LegRow| {
             let is_free = match leg.role {
@@ -39,7 +40,7 @@ impl Engine {
         self.state.meta.now.since(since) >= limits::PICKUP_AFTER_MS
     }
 
-    /// The call that has rung longest at this extension, or in the pickup group of `by`.
+    /// The longest-ringing call at the `target` extension, or in the pickup group of `picker`.
     fn rung_call(&self, by: &TenantKey<Extension>, of: Option<&Extension>) -> Option<CallId> {
         let site = self.site(&by.0)?;
         let in_group = |extension: &Extension| {
@@ -63,8 +64,8 @@ impl Engine {
         first.map(|(_, call)| call)
     }
 
-    /// The caller has dialled the pickup code, alone or with an extension behind it. Returns how the
-    /// call ends if nothing rings there.
+    /// Handles the pickup code, optionally followed by an extension. Returns the call's ending if nothing is ringing
+    /// there.
     pub(crate) fn pick_up(
         &mut self,
         id: CallId,
@@ -75,8 +76,8 @@ impl Engine {
         self.fetch_call(id, call.ok_or(Cause::NOTHING_THERE), None)
     }
 
-    /// The caller has dialled a parking place. Returns how the call ends if no call is parked there, and the caller
-    /// holds nobody who could be.
+    /// Handles a dialled parking slot. Returns the call's ending if the slot is empty and the caller has no held party
+    /// to park.
     pub(crate) fn retrieve_parked(&mut self, id: CallId, place: &str) -> Option<(Disposition, Cause)> {
         let tenant = self.state.calls.get(&id)?.tenant.clone();
         if self.site(&tenant)?.is_parking_lot(place) {
@@ -90,8 +91,7 @@ impl Engine {
         self.fetch_call(id, call.ok_or(Cause::NOTHING_THERE), None)
     }
 
-    /// The caller wants the place of a leg of another call. Returns how the call ends if the caller
-    /// may not have it.
+    /// Handles an INVITE with Replaces for a leg of another call. Returns the call's ending if that is not permitted.
     pub(crate) fn pick_up_leg(&mut self, id: CallId, other: OtherLeg) -> Option<(Disposition, Cause)> {
         match self.replaced(id, other) {
             Ok(replaces) => self.fetch_call(id, Ok(other.call), replaces),
@@ -114,7 +114,7 @@ impl Engine {
         }
     }
 
-    /// The leg whose place the caller gets; `None` if that leg only rings.
+    /// The connected leg that the caller replaces; `None` if the leg is only ringing.
     fn replaced(&self, id: CallId, other: OtherLeg) -> Result<Option<LegId>, Cause> {
         let gone = Cause::NO_DIALOG;
         let own = self.state.calls.get(&id).ok_or(gone)?;

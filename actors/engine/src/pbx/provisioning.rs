@@ -1,7 +1,7 @@
-//! Phones that get their settings from the exchange: added, removed, and given their password.
+//! Phone auto-provisioning: adding and removing phones, and issuing their passwords.
 //!
-//! That a phone got its password is committed before the phone hears it. So no other device gets
-//! that password later, whichever node it asks.
+//! A password fetch is committed before the phone gets the response, so no other device can fetch that password later,
+//! from any node.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -19,7 +19,7 @@ use crate::Engine;
 use crate::cluster::nodes::RemovalMode;
 
 impl Engine {
-    /// Adds phones, or changes those that are there if `replace` is set: all of them, or none.
+    /// Adds phones atomically. Existing phones are updated if `replace` is set.
     pub(crate) fn add_phones(&mut self, phones: Vec<PhoneSpec>, replace: bool) -> Reply {
         if let Err(refusal) = self.check_phones(&phones, replace) {
             return Reply::Refused(refusal);
@@ -100,7 +100,7 @@ impl Engine {
         Reply::Done
     }
 
-    /// Lets a phone fetch a password once more. The present one is valid until then.
+    /// Allows a phone to fetch a new password. The current one stays valid until then.
     pub(crate) fn renew_phone_password(&mut self, phone: Mac) -> Reply {
         let Some(row) = self.state.phones.get_mut(&phone) else {
             return no_phone(phone);
@@ -110,8 +110,8 @@ impl Engine {
         Reply::Done
     }
 
-    /// A phone fetches its settings. It gets the new password if one is due. If the same address
-    /// got it a moment ago, it gets it again: the answer may have been lost.
+    /// Handles a provisioning request. Issues the new password if one is due. A retry from the same address shortly
+    /// afterwards gets it again, since the response may have been lost.
     pub(crate) fn provision_phone(&mut self, rows: &dyn Rows, phone: Mac, from: IpAddr, secret: Vec<u8>) -> Reply {
         let now = self.state.meta.now;
         let Some(row) = self.state.phones.get(&phone) else {
@@ -135,7 +135,7 @@ impl Engine {
         Reply::PhoneSettings { secret: Some(secret) }
     }
 
-    /// A sealed secret, as the entry being applied has left it so far.
+    /// An encrypted secret, including pending writes of the current entry.
     pub(crate) fn sealed_secret(&self, rows: &dyn Rows, key: &TenantKey<Extension>) -> Option<Vec<u8>> {
         let mut written = self.state.batch.secrets.iter().rev();
         match written.find(|(other, _)| other == key) {
@@ -144,9 +144,8 @@ impl Engine {
         }
     }
 
-    /// Takes the extensions that are not in the site any more from their phones, and removes phones
-    /// that have none left. If another person gets an extension of the same number later, an old
-    /// phone must not ring for that person.
+    /// Removes deleted extensions from their phones, and removes phones with no lines left. Otherwise an old phone
+    /// would ring for the next user of that number.
     pub(crate) fn reconcile_provisioning(&mut self, site: &Site, leaving: RemovalMode) {
         if leaving == RemovalMode::Kept {
             return;
@@ -169,8 +168,7 @@ impl Engine {
         }
     }
 
-    /// The cluster was founded from a backup. Phones whose passwords were lost with the key of the
-    /// old cluster fetch new ones.
+    /// After a restore, lets phones fetch new passwords if theirs were lost with the old cluster's key.
     pub(crate) fn reprovision_after_restore(&mut self, rows: &dyn Rows) {
         let lost = self.state.phones.keys_if(|_, row| {
             let key = (row.spec.tenant.clone(), phone_secret(row.spec.mac));

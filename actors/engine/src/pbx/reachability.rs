@@ -1,4 +1,4 @@
-//! Phones that stop answering and answer again.
+//! Phone reachability, from qualify probes and call failures.
 
 use strowger_model::acd::agent::AgentRow;
 use strowger_model::call::Cause;
@@ -31,7 +31,8 @@ impl Engine {
         Reply::Done
     }
 
-    /// A phone of this extension has started, or somebody uses it: it is there, even if the one before was not.
+    /// Marks an extension reachable because one of its phones has booted or is in use, even if its previous phone was
+    /// not.
     pub(crate) fn mark_phone_reachable(&mut self, station: &TenantKey<Extension>) {
         let phone = PhoneName::Extension(station.1.clone());
         self.note_phone((station.0.clone(), phone), None);
@@ -81,10 +82,10 @@ impl Engine {
         }
     }
 
-    /// The phone of an agent failed an offer. If the site checks the phone, the agent has no phone
-    /// until it answers again; any other phone is not rung for a while.
+    /// An agent's phone failed an offer. A qualified phone is unreachable until it answers a probe; any other phone is
+    /// backed off.
     pub(crate) fn phone_failed(&mut self, key: &TenantKey<AgentId>, cause: Cause) {
-        // A lack of our own ports says nothing about the phone.
+        // Running out of our own ports is not the phone's failure.
         let says = matches!(cause.status, 408 | 503) && cause != Cause::CONGESTION;
         match self.checked_phone(key).filter(|_| says) {
             Some(phone) => self.note_phone(phone, Some(cause.status)),
@@ -92,8 +93,8 @@ impl Engine {
         }
     }
 
-    /// The phone of an agent has died in a talk. If the site checks the phone, it is known by now whether it is
-    /// away or has started again. Any other phone is not rung for a while.
+    /// An agent's phone was lost mid-call. For a qualified phone, probes have already shown whether it is down or has
+    /// rebooted. Any other phone is backed off.
     pub(crate) fn phone_lost_in_call(&mut self, key: &TenantKey<AgentId>) {
         if self.checked_phone(key).is_none() {
             self.rest_phone(key);
@@ -104,9 +105,9 @@ impl Engine {
         self.agent_spec(key).is_some_and(|spec| spec.outside.number.is_some())
     }
 
-    /// The best of an agent's phones that the site checks.
+    /// The agent's most preferred phone that is qualified.
     fn checked_phone(&self, key: &TenantKey<AgentId>) -> Option<TenantKey<PhoneName>> {
-        // No probe reaches an outside number, which would otherwise be redialled at once.
+        // An external number cannot be probed, and without a backoff it would be redialled immediately.
         if self.has_outside_phone(key) {
             return None;
         }
@@ -115,7 +116,7 @@ impl Engine {
         own.find(|phone| is_checked(site, &phone.1))
     }
 
-    /// Forgets phones that a changed site checks no more.
+    /// Clears the failures of phones that the new site no longer qualifies.
     pub(crate) fn reconcile_phone_probes(&mut self, site: &Site) {
         let gone = self.state.failing.keys_if(|(of, phone), _| *of == site.tenant && !is_checked(site, phone));
         for key in gone {
@@ -123,7 +124,7 @@ impl Engine {
         }
     }
 
-    /// The agent's phone failed: it is not rung for a while.
+    /// Stops offering calls to an agent's failed phone for a while.
     fn rest_phone(&mut self, key: &TenantKey<AgentId>) {
         let until = self.state.meta.now.plus(limits::UNREACHABLE_MS);
         let Some(agent) = self.state.agents.get_mut(key) else {
@@ -133,7 +134,7 @@ impl Engine {
         self.state.set_deadline(until, Deadline::Agent(key.0.clone(), key.1.clone()));
     }
 
-    /// Notes whether contacts of an extension have answered what was sent to them last.
+    /// Records whether the matching contacts responded to their last request.
     pub(crate) fn set_contacts_unresponsive(
         &mut self,
         key: &TenantKey<Extension>,

@@ -1,5 +1,4 @@
-//! Registrations: REGISTER as the log sees it, and the end of bindings
-//! (RFC 3261 §10.3).
+//! Registrations: applies REGISTER requests and expires bindings (RFC 3261 §10.3).
 
 use std::net::IpAddr;
 
@@ -25,7 +24,7 @@ impl Engine {
         if !known {
             return Reply::Refused(Rejection::NotFound(format!("extension {}", wish.extension)));
         }
-        // The node has looked at this before, but the site may have changed since.
+        // The node checked this before proposing, but the site may have changed since.
         if site.is_some_and(|site| !site.allows_transport(&wish.extension, wish.flow.transport)) {
             let why = format!("{} has to register over TLS", wish.extension);
             return Reply::Refused(Rejection::Conflict(why));
@@ -44,7 +43,7 @@ impl Engine {
         let stored = self.state.registrations.get(&key);
         let old = stored.unwrap_or(&empty);
         let before = old.bindings.len();
-        // A phone keeps its Call-ID until it starts anew (RFC 3261 §10.2).
+        // A phone keeps its Call-ID until it reboots (RFC 3261 §10.2).
         let is_known = old.bindings.iter().any(|one| one.call_id == wish.call_id);
         let RegisterResult { row, displaced } = match old.with_register(wish, now) {
             Ok(done) => done,
@@ -71,8 +70,8 @@ impl Engine {
         Reply::Registered { now, bindings }
     }
 
-    /// A site is in force: phones that registered in the clear leave the extensions that do not
-    /// allow it any more, and softphones leave those that are no longer their agent's.
+    /// Drops the bindings that a new site invalidates: unencrypted ones where TLS is now required, and softphones whose
+    /// agent no longer has the extension.
     pub(crate) fn reconcile_bindings(&mut self, tenant: &TenantId, site: &Site) {
         self.drop_bindings(|state, (of, extension), binding| {
             let has_moved = binding.token.is_some_and(|token| !state.is_softphone_of(token, extension));
@@ -80,7 +79,7 @@ impl Engine {
         });
     }
 
-    /// True if the token exists, and this is its own or its agent's extension.
+    /// Whether the token exists and `extension` is its own or its agent's.
     fn is_softphone_of(&self, token: TokenId, extension: &Extension) -> bool {
         let spec = self.state.tokens.get(&token).map(|row| &row.spec);
         spec.and_then(|spec| spec.softphone_extension(self.site(&spec.tenant)?)) == Some(extension)
@@ -104,7 +103,7 @@ impl Engine {
         Reply::Done
     }
 
-    /// Ends bindings before they expire.
+    /// Removes bindings before they expire.
     pub(crate) fn drop_bindings(&mut self, is_void: impl Fn(&Self, &TenantKey<Extension>, &Binding) -> bool) {
         let rows = self.state.registrations.iter();
         let rows = rows.filter(|(key, row)| row.bindings.iter().any(|one| is_void(self, key, one)));
@@ -118,20 +117,19 @@ impl Engine {
         }
     }
 
-    /// The leg to a phone of an extension has ended before an answer. Notes whether the phone has
-    /// responded to the call at all.
+    /// Records whether a phone responded at all to a leg that ended unanswered.
     pub(crate) fn record_contact_response(&mut self, key: &TenantKey<Extension>, leg: &LegRow) {
         let (Some(target), Some(cause)) = (&leg.target, leg.cause) else {
             return;
         };
-        // A phone that we told to stop says nothing, and neither does a call that we could not send.
+        // A cancelled leg, or an INVITE that we could not send, is no evidence either way.
         let is_silent = cause == Cause::SILENCE;
         if leg.want == DesiredLegState::Alert && (is_silent || !is_device_failure(cause)) {
             self.set_contacts_unresponsive(key, |binding| binding.matches_target(target), is_silent);
         }
     }
 
-    /// A far end has answered its call. Notes that if it is a phone of an extension.
+    /// Marks the contact that answered a leg as responsive, if it belongs to an extension.
     pub(crate) fn record_contact_answer(&mut self, id: CallId, leg: &LegRow) {
         let tenant = self.state.calls.get(&id).map(|call| call.tenant.clone());
         if let (LegRole::Extension(extension), Some(target)) = (&leg.role, &leg.target)
@@ -142,9 +140,8 @@ impl Engine {
         }
     }
 
-    /// True if every phone registered for an extension has left its last call without any response, and
-    /// was not heard since: it may be switched off. It is called all the same, but nobody waits for it
-    /// alone.
+    /// Whether all of an extension's contacts failed to respond to their last call and have been silent since, so they
+    /// may be switched off. They are still rung, but a call does not wait for them alone.
     pub(crate) fn is_unresponsive(&self, key: &TenantKey<Extension>) -> bool {
         let now = self.state.meta.now;
         let row = self.state.registrations.get(key);
@@ -190,9 +187,8 @@ impl Engine {
     }
 
     fn store_registration(&mut self, key: TenantKey<Extension>, row: RegistrationRow) {
-        // A single deadline is set for the earliest expiry or before it, and sets the next one when
-        // it fires. Phones behind a NAT refresh a registration of an hour every half minute, and
-        // would otherwise add a deadline each time.
+        // One deadline is set at or before the earliest expiry, and re-arms itself when it fires. Phones behind NAT
+        // refresh a one-hour registration every 30 seconds, and would otherwise add a deadline each time.
         let stands = self.state.registrations.get(&key);
         let stands = stands.and_then(RegistrationRow::next_expiry);
         let stands = stands.filter(|stands| *stands > self.state.meta.now);

@@ -1,9 +1,8 @@
-//! Ring groups: several extensions ring for one call, all at once or one after the other. If nobody
-//! answers, the call goes on where the site says.
+//! Ring groups: several extensions ring for one call, simultaneously or in sequence. An unanswered call goes to the
+//! group's fallback.
 //!
-//! Invariants: a member who forwards all calls, takes none now, or cannot be reached is passed
-//! over, and what members forward otherwise does not concern the group; a call passes so many
-//! groups in a row and no more.
+//! Invariants: a member with unconditional forwarding or DND, or who is unreachable, is skipped; members' other
+//! forwarding settings are ignored; the number of groups that a call passes through in a row is bounded.
 
 use strowger_model::call::{Cause, DesiredLegState, Disposition, LegRow};
 use strowger_model::ids::{CallId, Extension, TenantKey};
@@ -11,7 +10,7 @@ use strowger_model::ids::{CallId, Extension, TenantKey};
 use crate::Engine;
 
 impl Engine {
-    /// True if a member can be rung for a call to its group: not the caller, for example.
+    /// Whether a member can be rung for a group call: available, and not already on the call.
     pub(crate) fn can_ring_member(&self, id: CallId, key: &TenantKey<Extension>) -> bool {
         let is_there = self.state.calls.get(&id).is_some_and(|call| {
             let is_own = |leg: &LegRow| self.party_at(call, leg).extension.as_ref() == Some(&key.1);
@@ -21,8 +20,8 @@ impl Engine {
         !is_there && self.is_member_available(key, Some(id))
     }
 
-    /// Rings somebody who is not in the group. If `ring` finds nobody, the call stays as it was:
-    /// other phones may still ring for it.
+    /// Rings a destination outside the group. If `ring` fails, the call is left unchanged, since other phones may still
+    /// be ringing.
     pub(crate) fn ring_non_member(
         &mut self,
         id: CallId,

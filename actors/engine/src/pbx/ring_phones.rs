@@ -1,4 +1,4 @@
-//! Phones ring for a call: a leg for each of them, and the time after which the call goes on elsewhere.
+//! Ringing an extension: one leg per phone, and the no-answer timeout.
 
 use strowger_model::call::{Cause, Disposition, ForwardInfo, LegRole, LegTarget};
 use strowger_model::deadline::Deadline;
@@ -9,15 +9,15 @@ use crate::Engine;
 use crate::call::legs::host_part;
 
 impl Engine {
-    /// Notes that the site sends a caller to this number outside, unless the caller dialled it.
+    /// Records the external number that the call is routed to, unless the caller dialled it.
     pub(crate) fn set_external_target(&mut self, id: CallId, to: String) {
         if let Some(call) = self.state.calls.get_mut(&id) {
             call.outside = Some(to).filter(|to| *to != call.to);
         }
     }
 
-    /// A caller who dials the caller's own extension wants another phone of it, so the phone that
-    /// calls is taken out of the targets. True for such a call.
+    /// Removes the calling phone from the targets when a caller dials their own extension, so that only its other
+    /// phones ring. Returns true for such a call.
     pub(crate) fn exclude_calling_phone(&self, id: CallId, dialled: &Extension, targets: &mut Vec<LegTarget>) -> bool {
         let call = self.state.calls.get(&id);
         let Some(call) = call.filter(|call| call.from.extension.as_ref() == Some(dialled)) else {
@@ -30,7 +30,7 @@ impl Engine {
         true
     }
 
-    /// Adds a leg for each target; says how the call ends when there is none.
+    /// Adds a leg for each target. Returns the call's ending if there are none.
     pub(crate) fn add_legs(
         &mut self,
         id: CallId,
@@ -63,7 +63,7 @@ impl Engine {
         Ok(())
     }
 
-    /// How long the phones of an extension ring before this call goes on, ms; `None` if it does not.
+    /// The no-answer timeout in ms; `None` if the call would go neither to a forward target nor to voicemail.
     pub(crate) fn no_answer_timeout_ms(&self, id: CallId, key: &TenantKey<Extension>) -> Option<u64> {
         if self.may_be_emergency_callback(id, key) {
             return None;
@@ -74,8 +74,7 @@ impl Engine {
         (forwards || self.has_mailbox(key)).then_some(after_ms)
     }
 
-    /// Phones of this party begin to ring: sets the time at which its extension forwards the call
-    /// if nobody answers.
+    /// Starts the no-answer timer of an extension whose phones have begun ringing.
     pub(crate) fn start_no_answer_timeout(&mut self, id: CallId, role: &LegRole) {
         let LegRole::Extension(extension) = role else {
             return;
@@ -86,14 +85,14 @@ impl Engine {
         if let Some(after_ms) = key.and_then(|key| self.no_answer_timeout_ms(id, &key)) {
             let until = self.state.meta.now.plus(after_ms);
             self.state.set_deadline(until, Deadline::Call(id));
-            // The call does not end before the extension forwards it.
+            // The ring timeout must not fire before the forward.
             if let Some(call) = self.state.calls.get_mut(&id) {
                 call.extend_ring_timeout(until);
             }
         }
     }
 
-    /// Rings all targets at once. Returns how the call ends if there are none.
+    /// Rings all targets in parallel. Returns the call's ending if there are none.
     pub(crate) fn ring(&mut self, id: CallId, role: &LegRole, targets: Vec<LegTarget>) -> Option<(Disposition, Cause)> {
         let refused = self.add_legs(id, role, targets, None);
         if refused.is_none() {

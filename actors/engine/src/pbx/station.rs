@@ -1,4 +1,4 @@
-//! Keeps the index of which extension is in which call, so that an agent's state is known without a search.
+//! Maintains the index of calls per extension, so that an agent's state is known without a scan.
 
 use strowger_model::call::LegRole;
 use strowger_model::ids::{AgentId, CallId, Extension, TenantId, TenantKey};
@@ -18,7 +18,7 @@ impl Engine {
         }
     }
 
-    /// Frees the phone of an ended leg unless another leg of the call is still there.
+    /// Frees the extension of an ended leg, unless it has another live leg in the call.
     pub(crate) fn vacate_leg(&mut self, id: CallId, role: &LegRole) {
         let Some(call) = self.state.calls.get(&id) else {
             return;
@@ -71,7 +71,7 @@ impl Engine {
         self.agent_language(&station.0, self.agent_at(station).as_ref())
     }
 
-    /// Wakes the nodes that tell the watchers of an extension, if there are any.
+    /// Wakes the nodes that notify an extension's watchers, if it has any.
     pub(crate) fn wake_watchers(&mut self, extension: &TenantKey<Extension>) {
         if self.state.watched.contains_key(extension) {
             let (tenant, extension) = extension.clone();

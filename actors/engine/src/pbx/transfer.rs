@@ -1,11 +1,10 @@
-//! Transfer (RFC 3515, RFC 5589 §6): one party of a talk passes the other one on to a third and
-//! leaves. If it has asked the third one first, in a call of its own, the two calls are joined
-//! ([`join`](crate::call::join)).
+//! Call transfer (RFC 3515, RFC 5589 §6). In an attended transfer with a separate consultation call, the two calls are
+//! joined ([`join`](crate::call::join)).
 //!
-//! A transfer leads where the party that asks for it may dial. If nobody answers, the party passed
-//! on comes back to the one that asked: on the line, or by ringing there again. If that fails too, a
-//! caller from a queue returns to that queue; any other gets voicemail or an announcement. A caller whose
-//! agent's phone has died returns to the queue as well, and so may a caller who is forgotten on hold (`hold`).
+//! A transfer may go only where the transferor may dial. If the target does not answer, the transferee is returned to
+//! the transferor, on the existing leg or by a recall. If that fails too, a caller from a queue returns to that queue;
+//! any other gets voicemail or an announcement. A caller is also requeued when the agent's phone is lost, and may be
+//! after too long on hold (`hold`).
 
 use strowger_model::call::join::OtherLeg;
 use strowger_model::call::{CallRow, Cause, DesiredLegState, LegRole, LegRow, SkippedAgent};
@@ -19,11 +18,11 @@ use crate::Engine;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TransferMode {
-    /// It is not.
+    /// No consultation.
     Nobody,
-    /// In another call, in which the party that asks has this leg.
+    /// Consultation in a separate call, in which the transferor has this leg.
     There(OtherLeg),
-    /// In the same call.
+    /// Consultation within the same call.
     Here,
 }
 
@@ -82,7 +81,7 @@ impl Engine {
         Some(last.progress)
     }
 
-    /// An agent who passes a caller on to a queue is not offered that caller at once.
+    /// Briefly excludes an agent from the offers of a call that the agent transferred to a queue.
     pub(crate) fn exclude_transferor(&mut self, id: CallId) {
         let until = self.state.meta.now.plus(limits::MISSED_SKIP_MS);
         let Some(call) = self.state.calls.get_mut(&id) else {
@@ -96,8 +95,7 @@ impl Engine {
         }
     }
 
-    /// The party that was passed on has somebody to talk with, or a place in a queue. The one that
-    /// passed it on should hang up now.
+    /// Completes a transfer once the transferee is connected or queued. The transferor is then expected to hang up.
     pub(crate) fn transfer_succeeded(&mut self, id: CallId) {
         match self.transfer_progress(id) {
             None | Some(TransferProgress::Over(_)) => {}
@@ -116,8 +114,8 @@ impl Engine {
         }
     }
 
-    /// The last transfer has succeeded, or the party is parked or back in its queue: the one that it
-    /// talked with should hang up now.
+    /// Releases the transferor once the transferee is connected, parked or requeued. The leg is cleared if it does not
+    /// hang up in time.
     pub(crate) fn release_transferor(&mut self, id: CallId) {
         self.end_transferor_talk(id);
         self.set_transfer_progress(id, TransferProgress::Over(Cause::NORMAL));
@@ -144,8 +142,8 @@ impl Engine {
         }
     }
 
-    /// The talk of the party that passes the other one on is over and counted. An agent who passes a
-    /// caller on is free when the agent's leg has ended; an agent who is passed on talks on.
+    /// Closes and counts the transferor's talk segment. A transferring agent becomes free when the agent's leg ends; an
+    /// agent who is the transferee stays on the same segment.
     pub(crate) fn end_transferor_talk(&mut self, id: CallId) {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get_mut(&id) else {
@@ -160,7 +158,7 @@ impl Engine {
         if call.answered_at.is_none() {
             return;
         }
-        // A party that asks first holds the other one meanwhile, which counts as talk.
+        // In an attended transfer, the hold during the consultation counts as talk time.
         let blind = call.transfers.last().filter(|last| !last.asks_first);
         let asked_at = blind.map_or(now, |last| last.at);
         call.talk_ended_at.get_or_insert(asked_at);
@@ -179,7 +177,7 @@ impl Engine {
         }
     }
 
-    /// The party that was passed on has left, or the call is ended by hand.
+    /// Cancels a transfer because the transferee hung up or the call was ended by command.
     pub(crate) fn abandon_transfer(&mut self, id: CallId) {
         if self.state.calls.get(&id).is_some_and(CallRow::is_transferring) {
             self.end_transferor_talk(id);

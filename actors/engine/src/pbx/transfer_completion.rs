@@ -1,8 +1,7 @@
-//! Transfers are carried out: the party that is passed on goes to the third one, to a queue or to a parking
-//! place, and comes back if nobody answers. A caller whose agent's phone has died returns to the queue, and so may a
-//! caller who is forgotten on hold (`hold`).
+//! Transfer execution: routes the transferee to the target, a queue or a parking slot, and recalls it if there is no
+//! answer. A caller is requeued when the agent's phone is lost, and may be after too long on hold (`hold`).
 //!
-//! [`transfer`](crate::pbx::transfer) has what the row of the call says of this.
+//! [`transfer`](crate::pbx::transfer) maintains the transfer state in the call row.
 
 use strowger_model::call::stage::Stage;
 use strowger_model::call::{Caller, Cause, DesiredLegState, Disposition, ForwardInfo, ForwardReason, LegRole, LegRow};
@@ -18,7 +17,7 @@ use strowger_state::pbx::transfer::named_queue;
 use crate::Engine;
 
 impl Engine {
-    /// A deadline has passed while two parties talk: the caller may have been on hold for too long.
+    /// Handles a deadline of a bridged call: requeues a caller who has been on hold for too long.
     pub(crate) fn hold_due(&mut self, id: CallId) {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get(&id) else {
@@ -28,7 +27,7 @@ impl Engine {
             return;
         };
         if until > now {
-            // The hold began anew after the deadline was set.
+            // The hold was restarted after the deadline was set.
             return self.state.set_deadline(until, Deadline::Call(id));
         }
         if self.is_in_other_call(call, held.leg) {
@@ -46,7 +45,7 @@ impl Engine {
         self.ring_back(id, Cause::NO_ANSWER);
     }
 
-    /// Rings where the last transfer leads.
+    /// Routes the call to the target of its last transfer.
     pub(crate) fn route_transfer(&mut self, id: CallId, leg: LegId, by: &Caller) -> Result<(), Cause> {
         let call = self.state.calls.get(&id).ok_or(Cause::FAILURE)?;
         let to = call.transfers.last().map(|last| last.to.clone());
@@ -70,7 +69,7 @@ impl Engine {
             | Destination::Room(_)
             | Destination::Refused(_) => false,
         };
-        // To a party of this very talk.
+        // The target is already a party of this call.
         let is_loop = call.connected_legs().any(is_there);
         self.begin_transfer_ringing(id, leg);
         let first = self.state.calls.caller(id);
@@ -117,7 +116,7 @@ impl Engine {
         refused.map_or(Ok(()), |(_, cause)| Err(cause))
     }
 
-    /// The party that talks with the far end of `leg` waits from now on for the phones of a third.
+    /// Makes the peer of `leg` the transferee, and enters the ringing stage.
     pub(crate) fn begin_transfer_ringing(&mut self, id: CallId, leg: LegId) {
         let now = self.state.meta.now;
         let until = now.plus(limits::TRANSFER_RING_MS);
@@ -136,8 +135,8 @@ impl Engine {
         self.state.set_deadline(until, Deadline::Call(id));
     }
 
-    /// The far end of a leg has hung up. True when it had passed on the party it talked with, or
-    /// had tried to a moment ago: phones ring for that party, which is not left alone.
+    /// Handles a hangup by a transferor. Returns true if its transfer is in progress or has just failed, in which case
+    /// the call continues with the transferee.
     pub(crate) fn transferor_left(&mut self, id: CallId, leg: LegId) -> bool {
         let Some(call) = self.state.calls.get(&id) else {
             return false;
@@ -152,11 +151,11 @@ impl Engine {
                 self.end_transferor_talk(id);
                 true
             }
-            // Many phones hang up as soon as their request is accepted.
+            // Many phones hang up as soon as their REFER is accepted.
             TransferProgress::Over(cause)
                 if stays.is_some() && is_fresh && cause != Cause::NORMAL && last.talk.is_none() =>
             {
-                // A request that was refused at once has not changed the order of the parties.
+                // A transfer that was rejected immediately has not reordered the legs.
                 if let Some((call, stays)) = self.state.calls.get_mut(&id).zip(stays) {
                     call.move_leg_first(stays);
                 }
@@ -167,8 +166,8 @@ impl Engine {
         }
     }
 
-    /// The phone of an agent has died in a talk with a caller from a queue: the caller goes back
-    /// there, before all who came later. False when the leg ended in another way.
+    /// Requeues a caller whose agent's phone was lost mid-call, ahead of all later callers. Returns false if the leg
+    /// ended for another reason.
     pub(crate) fn requeue_after_phone_loss(&mut self, id: CallId, leg: &LegRow) -> bool {
         let Some(call) = self.state.calls.get(&id) else {
             return false;
@@ -179,13 +178,12 @@ impl Engine {
         };
         let key = (call.tenant.clone(), agent.clone());
         self.go_back_to_queue(id, (leg.id, agent), queue);
-        // The agent is free for this caller as soon as for any other: nobody who came later goes first.
+        // The agent is not excluded for this caller, so that no later caller is served first.
         self.phone_lost_in_call(&key);
         true
     }
 
-    /// The caller whom the agent at this leg has served goes back to the queue, before all who came
-    /// later.
+    /// Returns the agent's caller to the queue, ahead of all later callers.
     fn go_back_to_queue(&mut self, id: CallId, (leg, agent): (LegId, &AgentId), queue: QueueName) {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get_mut(&id) else {
@@ -197,8 +195,8 @@ impl Engine {
         self.enter_other_queue(id, queue);
     }
 
-    /// Rings the phones of the party that passed the other one on, and has hung up. The other one
-    /// must be the first party of the call: phones ring for that one only.
+    /// Recalls a transferor who has hung up. The transferee must be the call's first leg, since ringing always refers
+    /// to that leg.
     fn ring_back(&mut self, id: CallId, cause: Cause) -> bool {
         let now = self.state.meta.now;
         let until = now.plus(limits::TRANSFER_RING_MS);
@@ -222,8 +220,7 @@ impl Engine {
         !refused || self.recall_transfer(id, cause)
     }
 
-    /// No phone rings any more for a party that was passed on: where it goes now. False when there
-    /// is nowhere left.
+    /// Moves an unanswered transferee to the next fallback. Returns false if none is left.
     pub(crate) fn recall_transfer(&mut self, id: CallId, cause: Cause) -> bool {
         let now = self.state.meta.now;
         let progress = self.transfer_progress(id);
@@ -289,14 +286,15 @@ impl Engine {
         true
     }
 
-    /// Nobody answers a call that rings. It ends, unless its party was passed on and comes back.
+    /// Ends an unanswered call, unless voicemail takes it or a transfer is recalled.
     pub(crate) fn end_or_recall(&mut self, id: CallId, ending: (Disposition, Cause)) {
         if !self.reach_forwarders_mailbox(id) && !self.recall_transfer(id, ending.1) {
             self.fail_call(id, ending);
         }
     }
 
-    /// After conditional forwarding to an outside number has failed, the forwarding extension's voicemail answers.
+    /// Sends the call to the forwarding extension's voicemail after conditional forwarding to an external number has
+    /// failed.
     fn reach_forwarders_mailbox(&mut self, id: CallId) -> bool {
         let call = self.state.calls.get(&id);
         let Some(call) = call.filter(|call| self.has_level(3) && call.may_forward()) else {

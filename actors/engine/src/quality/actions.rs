@@ -1,4 +1,4 @@
-//! What reviewers and agents do with a review: score, comment, acknowledge, dispute, close and delete.
+//! Review actions: score, comment, acknowledge, dispute, close and delete.
 
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::ids::ReviewId;

@@ -1,4 +1,4 @@
-//! Rules of quality reviews.
+//! Quality review rules.
 
 mod actions;
 mod intake;

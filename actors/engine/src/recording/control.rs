@@ -1,9 +1,8 @@
-//! Call recording: start, pause, opt-out, reviews and legal hold. `recording_policy` decides which calls
-//! are recorded.
+//! Call recording: start, pause, opt-out, reviews and legal hold. `recording_policy` decides which calls are recorded.
 //!
-//! Invariants: a call has one recording, also after a takeover or a transfer; no call is recorded for
-//! which the site says "never", or one of whose parties has refused, in this call or in one from which it
-//! came; an emergency call is never recorded. A conference room has its own recording (`room`).
+//! Invariants: a call has one recording, even across a failover or transfer; a call is never recorded if its policy is
+//! "never", or if a party has opted out in this call or an earlier one that it came from; emergency calls are never
+//! recorded. A conference room has its own recording (`room`).
 
 use strowger_model::call::CallRow;
 use strowger_model::command::{RecordingChange, Rejection, Reply};
@@ -19,7 +18,7 @@ use strowger_model::time::TimeMs;
 use crate::Engine;
 
 impl Engine {
-    /// Brings the recording of a call that has changed up to date with those who take part in it.
+    /// Re-applies the recording policy to a call that has changed.
     pub(crate) fn update_recording(&mut self, id: CallId) {
         let call = self.state.calls.get(&id).filter(|call| call.is_open_to_recording());
         let Some(call) = call else { return };
@@ -57,8 +56,7 @@ impl Engine {
         self.state.batch.recordings.extend(row);
     }
 
-    /// A talk of this queue is heard in the recording from now on. That decides who may hear it, also while
-    /// the call goes on.
+    /// Adds a queue to the recording. Queues determine who may access it, even while the call is in progress.
     fn note_recorded_queue(&mut self, id: CallId, queue: QueueName) {
         if let Some(call) = self.state.calls.get_mut_quietly(&id) {
             call.recording.queues.insert(queue);
@@ -66,7 +64,7 @@ impl Engine {
         }
     }
 
-    /// Ends the recording of a call for good: others come to it who are told nothing.
+    /// Permanently stops a call's recording, because parties are joining who have had no recording notice.
     pub(crate) fn disable_recording(&mut self, id: CallId) {
         let now = self.state.meta.now;
         if let Some(call) = self.state.calls.get_mut(&id) {
@@ -102,7 +100,7 @@ impl Engine {
         self.event("call.recorded", id, fields);
     }
 
-    /// Begins, pauses or resumes the recording of a call, by command.
+    /// Starts, pauses or resumes a call's recording by command.
     pub(crate) fn record_by_command(&mut self, tenant: &TenantId, id: CallId, on: bool) -> Result<(), Rejection> {
         let call = self.state.calls.of_tenant(tenant, id)?;
         let has_begun = call.recording.id.is_some();
@@ -145,7 +143,7 @@ impl Engine {
         self.event(kind, id, []);
     }
 
-    /// Somebody has dialled the code that begins the recording, or pauses it while it runs.
+    /// Handles the record feature code, which starts, pauses or resumes the recording.
     pub(crate) fn toggle_recording(&mut self, id: CallId, leg: LegId) {
         let call = self.state.calls.get(&id);
         let call = call.filter(|call| self.can_toggle_recording(call, leg));
@@ -155,7 +153,7 @@ impl Engine {
         }
     }
 
-    /// The caller has pressed a key. If it refuses the recording, what there is of it is deleted.
+    /// Handles a DTMF digit from the caller. The opt-out digit deletes the recording so far.
     pub(crate) fn handle_recording_opt_out(&mut self, id: CallId, key: DtmfDigit) -> bool {
         let call = self.state.calls.get(&id);
         let refuses = call.is_some_and(|call| self.is_recording_opt_out_digit(call, key));
@@ -175,7 +173,7 @@ impl Engine {
         true
     }
 
-    /// The screens of the agents who talk in a recording show the mark that was left on it.
+    /// Shows a recording's review on the desktops of its agents.
     fn show_review(&mut self, row: &RecordingRow) {
         for agent in &row.agents {
             let agent = (row.tenant.clone(), agent.clone());
@@ -191,7 +189,7 @@ impl Engine {
         }
     }
 
-    /// Somebody leaves a mark on a recording, holds it, or removes it.
+    /// Reviews or deletes a recording, or changes its legal hold.
     pub(crate) fn change_recording(
         &mut self,
         rows: &mut dyn Rows,
@@ -201,7 +199,7 @@ impl Engine {
     ) -> Reply {
         let key = id.0.to_be_bytes();
         let (now, by) = (self.state.meta.now, self.state.batch.author.clone().unwrap_or_default());
-        // Of somebody who was erased it stays only for as long as somebody has to keep it.
+        // A recording of an erased data subject is retained only while under legal hold.
         let is_due = change == RecordingChange::Hold(false) && self.is_erased_recording(&*rows, id);
         self.state.batch.erases |= is_due;
         let mut writer = self.writer(rows);

@@ -1,4 +1,4 @@
-//! Call recording: the rules that `apply` runs.
+//! Call recording state transitions.
 
 mod control;
 mod policy;

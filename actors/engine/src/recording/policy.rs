@@ -11,7 +11,7 @@ use strowger_model::site::RecordRule;
 use crate::Engine;
 
 impl Engine {
-    /// A party moves from one call into another, and its recording rule, opt-out and pause move with it.
+    /// Carries a party's recording rule, opt-out and pause into the call that it moves to.
     pub(crate) fn inherit_recording(&mut self, from: CallId, to: CallId) {
         let Some(source) = self.state.calls.get(&from) else {
             return;
@@ -29,7 +29,7 @@ impl Engine {
         }
     }
 
-    /// True if the call's first party has opted out, or has come by a way that is never recorded.
+    /// Whether the call's first party has opted out, or arrived by a route that is never recorded.
     pub(crate) fn forbids_recording(&self, call: &CallRow) -> bool {
         call.recording.is_refused || self.rule_without_agents(call) == Some(RecordRule::Never)
     }
@@ -44,7 +44,7 @@ impl Engine {
         }
     }
 
-    /// The same for the calls at an agent's station, whose rule depends on who is signed in.
+    /// Rechecks the calls at an agent's station, whose rule depends on who is signed in.
     pub(crate) fn recheck_station_recordings(&mut self, key: &TenantKey<AgentId>) {
         let Some(station) = self.state.agents.get(key).and_then(|row| row.extension.clone()) else {
             return;

@@ -1,8 +1,7 @@
-//! The sound of recordings: its keys, and which nodes have it.
+//! Recording audio: encryption keys and replica locations.
 //!
-//! Invariants: a recording keeps the first key it gets, and that goes with its row; a node is named as one
-//! that has the sound only after all of it is on its disk; nothing here brings back a recording that was
-//! deleted.
+//! Invariants: a recording keeps its first key, which is deleted with its row; a node is listed as a replica only once
+//! it has all of the audio on disk; nothing here resurrects a deleted recording.
 
 use std::collections::BTreeSet;
 
@@ -17,13 +16,14 @@ use strowger_model::recording::{AudioReplica, RecordingRow, SealedKey};
 use crate::Engine;
 
 impl Engine {
-    /// False if the disks of all live nodes are at the critical level. Callers are then told before the beep.
+    /// False if the disks of all live nodes are critically full. Callers then get an announcement before the beep.
     pub(crate) fn can_store_audio(&self) -> bool {
         let stores = |node: &NodeRow| node.is_serving() && node.host.disk != DiskStatus::Full;
         !self.has_level(2) || self.state.nodes.values().any(stores)
     }
 
-    /// Gives recordings their keys. One that has a key keeps it, because sound may be sealed with it.
+    /// Sets the encryption keys of recordings. An existing key is never replaced, because audio may already be
+    /// encrypted with it.
     pub(crate) fn set_recording_keys(&mut self, rows: &mut dyn Rows, keys: Vec<SealedKey>) -> Reply {
         let mut writer = self.writer(rows);
         for SealedKey { recording, key } in keys {
@@ -89,8 +89,8 @@ impl Engine {
         Reply::Done
     }
 
-    /// A node has the sound of these messages and greetings, also if it was lost before: somebody may have put back
-    /// the folder of an old machine.
+    /// Clears the lost flag of voicemails and greetings whose audio a node has reported, for example after an old
+    /// machine's data directory was restored.
     fn messages_found(&mut self, found: &BTreeSet<RecordingId>) {
         if found.is_empty() {
             return;

@@ -27,7 +27,7 @@ impl Engine {
         Some(())
     }
 
-    /// Notes when each participant is first exposed to the running recording, and so to its notice.
+    /// Records when each participant is first exposed to the running recording, and so to its notice.
     pub(crate) fn track_room_notices(&mut self, id: CallId) -> Option<()> {
         let call = self.state.calls.get(&id)?;
         let known = &call.recording.room.as_ref()?.notified;

@@ -1,7 +1,7 @@
 //! Access tokens, and commands that carry their author.
 //!
-//! A command counts only if the author's token is valid at the commit. So a revoked token changes
-//! nothing any more, even at a node that has not heard of that yet.
+//! A command takes effect only if the author's token is valid at commit time, so a revoked token cannot change
+//! anything, even through a node that has not yet applied the revocation.
 
 use strowger_model::command::{Rejection, Reply};
 use strowger_model::deadline::Deadline;
@@ -22,7 +22,7 @@ impl Engine {
         }
     }
 
-    /// False for the steps between the first and the last of a change that takes many commands.
+    /// False for the intermediate steps of a multi-command change.
     pub(crate) fn is_audited(&self, reply: &Reply) -> bool {
         match reply {
             Reply::More => false,
@@ -124,7 +124,7 @@ impl Engine {
         if self.state.tokens.get(&token).is_none_or(|row| row.is_valid(now)) {
             return;
         }
-        // It is refused by now, but works again if the date turns out to be wrong.
+        // The token is already rejected, but is retained in case the unconfirmed clock turns out to be wrong.
         let confirmed = now.before(self.state.meta.clock.unconfirmed_ms);
         if self.state.tokens.get(&token).is_some_and(|row| !row.is_session && row.is_valid(confirmed)) {
             return self.state.set_deadline(now.plus(limits::DAY_MS), Deadline::Token(token));
@@ -158,8 +158,8 @@ impl Engine {
         Reply::AdminRenewed { renewals }
     }
 
-    /// Revokes the tokens of agents and client companies that have left the site. If another one gets the
-    /// name later, an old token must not work for that one.
+    /// Revokes the tokens of agents and clients removed from the site, so that they do not work for a later owner of
+    /// the name.
     pub(crate) fn reconcile_tokens(&mut self, site: &Site, leaving: RemovalMode) {
         if leaving == RemovalMode::Kept {
             return;

@@ -1,13 +1,12 @@
-//! Bans: sources that guess passwords or search for accounts are held back on every node for a while, and so are
-//! those that somebody names by hand.
+//! Bans: sources that brute-force passwords or scan for accounts are temporarily blocked on every node, as are manually
+//! banned ones.
 //!
-//! Somebody who tries one password for many accounts is held back like one who tries many for the same account: for
-//! some minutes, passwords are checked there only for extensions that have a phone there. So phones of an office go on,
-//! and new ones can log in after these minutes.
+//! Password spraying is treated like brute force on one account: for some minutes, logins from that source are checked
+//! only for extensions already registered from it. An office's phones therefore keep working, and new ones can register
+//! afterwards.
 //!
-//! Invariants: an address behind which a phone is registered, or from which a trunk calls, is never banned
-//! as a whole by itself; addresses of the exchange, of trunks and of fixed devices are not banned by hand either;
-//! bans are few and end by themselves.
+//! Invariants: an address with a registered phone or a trunk is never fully banned automatically; addresses of the
+//! cluster, of trunks and of fixed devices cannot be banned manually either; bans are bounded in number and expire.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -24,7 +23,7 @@ use strowger_state::Wake;
 use crate::Engine;
 use crate::call::legs::host_part;
 
-/// The bits that all addresses of a network have in common; `None` for a single source.
+/// The prefix length of a network; `None` for a single source.
 fn prefix_of(network: &IpNet) -> Option<u8> {
     let whole = if network.addr().is_ipv4() { 32 } else { 64 };
     Some(network.prefix_len()).filter(|prefix| *prefix < whole)
@@ -34,7 +33,7 @@ fn overlap(one: &IpNet, other: &IpNet) -> bool {
     one.contains(&other.network()) || other.contains(&one.network())
 }
 
-/// The address in a SIP URI; `None` if it names its host.
+/// The IP address in a SIP URI; `None` if it has a host name.
 fn address_in(uri: &str) -> Option<IpAddr> {
     let host = host_part(uri);
     let host = host.strip_prefix("sips:").unwrap_or(host);
@@ -55,7 +54,7 @@ fn trunk_in(site: &Site, network: &IpNet) -> Option<String> {
     found.map(|(name, _)| format!("trunk {name}"))
 }
 
-/// The extension or agent of a site that is called at a fixed address in this network.
+/// The extension or agent of a site that has a static contact in this network.
 fn device_in(site: &Site, network: &IpNet) -> Option<String> {
     let is_there = |uri: &String| address_in(uri).is_some_and(|own| network.contains(&own));
     let mut extensions = site.extensions.iter();
@@ -67,7 +66,7 @@ fn device_in(site: &Site, network: &IpNet) -> Option<String> {
 }
 
 impl Engine {
-    /// A node has noticed these sources.
+    /// Bans the suspicious sources that a node has reported.
     pub(crate) fn ban_suspects(&mut self, node: NodeId, suspects: Vec<Suspect>) -> Reply {
         for one in suspects.into_iter().take(limits::SUSPECTS_TOLD) {
             let source = source_of(one.source);
@@ -75,7 +74,7 @@ impl Engine {
             account.truncate(account.floor_char_boundary(limits::BANNED_ACCOUNT_BYTES));
             let key = (source, account);
             let before = self.state.bans.get(&key).map(|row| row.hold);
-            // Somebody who was slowed down for a scan is banned for guesses.
+            // A ban can only escalate, for example from throttling for a scan to a block for brute force.
             if let Some((hold, lasts_ms)) = self.hold_for(&key, one.why)
                 && before.is_none_or(|before| before < hold)
             {
@@ -126,7 +125,7 @@ impl Engine {
         Reply::Done
     }
 
-    /// Why a network cannot be held back by hand; `None` if it can.
+    /// The reason why a network cannot be banned manually, if any.
     fn may_not_ban(&self, network: &IpNet) -> Option<String> {
         let (least, least_v6) = limits::BANNED_PREFIXES;
         let least = if network.addr().is_ipv4() { least } else { least_v6 };
@@ -147,7 +146,7 @@ impl Engine {
         if let Some(known) = known {
             return Some(format!("{known} has an address there"));
         }
-        // Both would begin with the same address, so one would take the place of the other.
+        // Both bans would have the same key, so one would overwrite the other.
         let key = (source_of(network.addr()), String::new());
         let same = self.state.bans.get(&key);
         let same = same.filter(|row| row.why == BanReason::ByHand);
@@ -179,8 +178,8 @@ impl Engine {
         self.state.batch.wakes.push(Wake::Cluster);
     }
 
-    /// How far a source is held back, and for how long, ms. `None` if it is not, such as a carrier, which is
-    /// known by its address and needs no password.
+    /// The ban level and duration in ms for a source. `None` if it is exempt, such as a carrier that authenticates by
+    /// IP address.
     fn hold_for(&self, (source, account): &BanKey, why: BanReason) -> Option<(BanLevel, u64)> {
         if !account.is_empty() {
             return Some((BanLevel::Account, limits::BAN_ACCOUNT_MS));
@@ -199,9 +198,9 @@ impl Engine {
                 return Some((BanLevel::Logins, limits::BAN_ACCOUNT_MS));
             }
             (BanReason::Guesses, false) | (BanReason::ByHand, _) => BanLevel::Banned,
-            // A datagram with a forged sender can begin a scan, but not answer a challenge.
+            // A spoofed datagram can start a scan, but cannot answer a challenge.
             (BanReason::Guesses, true) | (BanReason::Scan, false) => BanLevel::Slowed,
-            // Many phones that start at once look like one.
+            // Many phones booting at once look like a scan.
             (BanReason::Scan, true) => return None,
         };
         Some((hold, limits::BAN_MS))
@@ -235,8 +234,8 @@ impl Engine {
         Reply::Done
     }
 
-    /// The time of a ban is over, unless it was lifted and began anew. A source that has tried many accounts is still
-    /// slowed down for a while: it may have been so before, and must not gain by its guesses.
+    /// Expires a ban, unless it has been replaced by a later one. A password-spraying source stays throttled for a
+    /// while: it may have been throttled before, and must not benefit from its guessing.
     pub(crate) fn ban_due(&mut self, key: &BanKey) {
         let row = self.state.bans.get(key);
         let Some(row) = row.filter(|row| row.until <= self.state.meta.now).cloned() else {

@@ -1,9 +1,8 @@
-//! How many calls an extension has, in all and over trunks, and how many it may have.
+//! Concurrent call limits per extension, overall and over trunks.
 //!
-//! Counted over the whole cluster. Over trunks each leg counts: two parties outside can be
-//! connected with each other, and talk on after the extension has left. The extension that dialled
-//! pays for a leg, or the one that forwarded the call or passed it on. No extension pays for
-//! emergency calls and callbacks.
+//! Counts are cluster-wide. Each trunk leg counts, since two external parties can stay bridged after the extension has
+//! left. A leg is charged to the extension that dialled, forwarded or transferred it. Emergency calls and callbacks are
+//! charged to no extension.
 
 use strowger_model::call::{Caller, Cause, LegRow};
 use strowger_model::collections::remove_member;
@@ -19,16 +18,14 @@ use strowger_state::State;
 use crate::Engine;
 
 impl Engine {
-    /// True when an extension may begin a call over a trunk, to this number abroad or at home. The
-    /// attempt is counted either way.
+    /// Whether an extension may place a trunk call. The attempt is counted either way.
     pub(crate) fn admit_outbound_call(&mut self, extension: &TenantKey<Extension>, to: Option<E164>) -> bool {
         let may = self.is_below_outbound_limit(extension);
         self.note_usage(extension, !may, to);
         may
     }
 
-    /// Notes a call of an extension that has as many as it may. Returns the cause for which the call
-    /// is refused then.
+    /// Records a call that exceeds its extension's limit, and returns the rejection cause.
     pub(crate) fn reject_over_call_limit(
         &mut self,
         tenant: &TenantId,
@@ -48,7 +45,7 @@ impl Engine {
         Some(cause)
     }
 
-    /// An extension has begun an emergency call. If it has more of them at once than people make, somebody is told.
+    /// Flags an extension that has implausibly many concurrent emergency calls.
     pub(crate) fn check_emergency_usage(&mut self, key: &TenantKey<Extension>) {
         if self.emergency_calls_of(key).count() <= limits::EMERGENCY_CALLS {
             return;
@@ -58,7 +55,7 @@ impl Engine {
         self.tell_unusual(key, found);
     }
 
-    /// Notes that a call goes out, or was refused because the extension has as many as it may.
+    /// Records an outbound call, or its rejection by the limit, for anomaly detection.
     fn note_usage(&mut self, key: &TenantKey<Extension>, refused: bool, to: Option<E164>) {
         let now = self.state.meta.now;
         let Some(site) = self.site(&key.0) else {
@@ -66,7 +63,7 @@ impl Engine {
         };
         let spec = site.extensions.get(&key.1);
         if spec.is_none_or(|spec| spec.calls_out.is_none()) {
-            // An extension whose calls over trunks are not limited is not watched either.
+            // Extensions without an outbound limit are not monitored.
             return;
         }
         let home = &site.numbering.country;
@@ -80,7 +77,7 @@ impl Engine {
         self.state.usage.get_or_insert_with(key, new)
     }
 
-    /// Says once what has become unusual about an extension, and looks again when it may be over.
+    /// Emits an event for a new usage anomaly, and schedules its expiry.
     fn tell_unusual(&mut self, key: &TenantKey<Extension>, found: Option<UsageAnomaly>) {
         let Some(found) = found else { return };
         let row = self.state.usage.get(key);
@@ -91,7 +88,7 @@ impl Engine {
         }
     }
 
-    /// The unusual use of an extension may be over.
+    /// Clears an extension's usage anomaly once it has expired.
     pub(crate) fn usage_due(&mut self, key: &TenantKey<Extension>) {
         let now = self.state.meta.now;
         let Some(row) = self.state.usage.get(key) else {
@@ -109,14 +106,13 @@ impl Engine {
         }
     }
 
-    /// Forgets the use of trunks by extensions that are gone, and begins to count for new limits.
+    /// Drops the usage of removed extensions, and starts accounting for new limits.
     pub(crate) fn reconcile_usage(&mut self, site: &Site) {
         self.state.usage.remove_if(|key, _| key.0 == site.tenant && !site.extensions.contains_key(&key.1));
         self.reconcile_spending(site);
     }
 
-    /// Counts a call for the extensions that pay for its legs over trunks. To be called when such a
-    /// leg has begun.
+    /// Counts a call against the extensions charged for its trunk legs. Must be called when such a leg starts.
     pub(crate) fn track_outbound_call(&mut self, id: CallId) {
         let Some(call) = self.state.calls.get(&id) else {
             return;
@@ -127,8 +123,8 @@ impl Engine {
         }
     }
 
-    /// A leg over a trunk has ended, or its call. The call no longer counts for the extension that
-    /// paid for the leg, unless this extension pays for another leg of it.
+    /// Stops counting a call against the extension charged for an ended trunk leg, unless it is charged for another leg
+    /// too.
     pub(crate) fn untrack_outbound_leg(&mut self, id: CallId, leg: &LegRow) {
         let Some(call) = self.state.calls.get(&id) else {
             return;

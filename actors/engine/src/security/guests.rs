@@ -1,15 +1,14 @@
-//! Strangers: callers who have not proved who they are, and guesses at passwords.
+//! Guests (unauthenticated callers) and failed logins.
 //!
-//! Strangers reach public numbers only. A call that would be refused leaves no record and no event.
-//! The node that got it asks `State::guest_rejection` before it proposes anything, so that such a call
-//! costs no entry of the log either. The same holds for another exchange that asks here first for
-//! every number, also for those that it has itself.
+//! Guests can reach public numbers only. A rejected guest call leaves no CDR and no event. The receiving node checks
+//! `State::guest_rejection` before proposing anything, so such a call costs no log entry either. The same applies to
+//! another PBX that tries us first for every number, including its own.
 //!
-//! From one source only few of them call at once, over all nodes. The node that gets a call asks for that too; of
-//! calls that come to several nodes in the same moment, the commit refuses those that are too many.
+//! Concurrent guest calls per source are limited cluster-wide. The receiving node checks that too; if calls arrive at
+//! several nodes simultaneously, the commit rejects the excess.
 //!
-//! `queued_strangers.rs` says how strangers wait in a queue, and `silent_strangers.rs` when agents are rung for those
-//! from whom nothing has come.
+//! `queued_guests.rs` covers how guests wait in a queue, and `silent_guests.rs` when agents are rung for guests who
+//! have sent no media.
 
 use strowger_model::command::{FailedLogins, Reply};
 use strowger_model::ids::NodeId;
@@ -19,7 +18,7 @@ use strowger_model::operations::event::Value;
 use crate::Engine;
 
 impl Engine {
-    /// Notes guesses at passwords in events.
+    /// Emits events for failed logins.
     pub(crate) fn logins_failed(&mut self, node: NodeId, failed: &[FailedLogins]) -> Reply {
         for one in failed.iter().take(limits::FAILED_LOGINS_TOLD) {
             let fields = [

@@ -1,4 +1,4 @@
-//! Security: the rules that `apply` runs.
+//! State transitions for access control, bans and toll fraud limits.
 
 mod access;
 mod bans;

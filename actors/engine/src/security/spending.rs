@@ -1,12 +1,12 @@
-//! Limits of calls outside: how many, how long, at what price, to which numbers and when.
+//! Outbound call limits: count, duration, cost, destination numbers and hours.
 //!
-//! They hold for the extension that causes a call, for the client company it is made for, and for the trunk
-//! it goes over. Every call over a trunk passes here, however it came about: dialled, forwarded, passed on,
-//! added to a talk, or called back. Only emergency calls do not.
+//! They apply to the extension that causes a call, the client it is made for, and the trunk it uses. Every trunk call
+//! passes through here, whether dialled, forwarded, transferred, added to a conference or called back. Only emergency
+//! calls are exempt.
 //!
-//! Invariants: no limit is exceeded by one, since a call is counted and its first minute reserved in the
-//! commit that sends it; each further minute is reserved before it begins, by a deadline of the bill; a bill
-//! ends with its leg, whatever became of the call.
+//! Invariants: no limit is ever overshot, since a call is counted and its first minute reserved in the commit that
+//! sends it; each further minute is reserved before it starts, by the bill's deadline; a bill is closed with its leg,
+//! whatever happens to the call.
 
 use strowger_model::call::{CallRow, Cause, DesiredLegState, ForwardInfo, LegRole, LegRow};
 use strowger_model::deadline::Deadline;
@@ -21,14 +21,14 @@ use strowger_state::security::spending::{BillableCall, payers};
 
 use crate::Engine;
 
-/// When the next minute of a talk is looked at, if the present one ends then.
+/// When to reserve the next minute, given that the current one ends at `until`.
 fn renewal(until: TimeMs) -> TimeMs {
     let at = until.before(limits::MINUTE_AHEAD_MS);
     TimeMs(at.0 / limits::MINUTE_GRID_MS * limits::MINUTE_GRID_MS)
 }
 
 impl Engine {
-    /// A call that is to go out to this number beyond the trunks, with those who pay for it.
+    /// Describes an outbound call to `number`, with its payers.
     pub(crate) fn billable_call(
         &self,
         site: &Site,
@@ -56,17 +56,17 @@ impl Engine {
         }
     }
 
-    /// The extension of the agent for whom the customer of a callback is dialled.
+    /// The extension of the agent who handles a callback.
     fn calls_customer_back(&self, call: &CallRow) -> Option<Extension> {
         let row = self.state.callbacks.get(&call.callback?)?;
         let agent = (call.tenant.clone(), row.state.agent()?.clone());
         self.state.agents.get(&agent)?.extension.clone()
     }
 
-    /// Lets a call out, whichever trunk takes it.
+    /// Checks the limits that apply regardless of the trunk.
     ///
     /// # Errors
-    /// The limit that refuses it. This is noted.
+    /// The limit that rejects the call. The hit is recorded.
     pub(crate) fn enforce_spending_limits(&mut self, outgoing: &BillableCall) -> Result<(), Limit> {
         let Some((payer, limit)) = self.limit_of_payers(outgoing) else {
             return Ok(());
@@ -75,7 +75,7 @@ impl Engine {
         Err(limit)
     }
 
-    /// As `State::enforce_spending_limits`, for barred numbers only, and another reading of the number.
+    /// Like `Self::enforce_spending_limits`, but checks only barring, for an alternative form of the number.
     pub(crate) fn enforce_barring(&mut self, site: &Site, call: &BillableCall, number: &str) -> Result<(), Limit> {
         let outgoing = &BillableCall {
             is_callback: call.is_callback,
@@ -95,7 +95,7 @@ impl Engine {
         self.note_hit((outgoing.tenant.clone(), payer), hit);
     }
 
-    /// Keeps a call that a limit has refused or ended, and tells programs.
+    /// Records a limit hit and emits an event.
     fn note_hit(&mut self, key: TenantKey<Payer>, hit: LimitHit) {
         let outcome = if hit.has_ended { "ended" } else { "refused" };
         let fields = [
@@ -113,7 +113,7 @@ impl Engine {
         self.state.spending.get_or_insert_with(key, new)
     }
 
-    /// Those for whom a call over this trunk has to be counted.
+    /// The payers whose limits require accounting for a call over this trunk.
     fn counted(&self, outgoing: &BillableCall, trunk: &TrunkName) -> Vec<TenantKey<Payer>> {
         let payers = outgoing.payers.iter().cloned();
         let payers = payers.chain([Payer::Trunk(trunk.clone())]);
@@ -122,7 +122,7 @@ impl Engine {
         keys.collect()
     }
 
-    /// A leg has begun over a trunk: it counts for all who pay and have limits.
+    /// Opens the bill of a new trunk leg, for all payers that have limits.
     pub(crate) fn open_bill(&mut self, leg: LegId, outgoing: BillableCall, trunk: &TrunkName) {
         if let Some(before) = &outgoing.replaces {
             self.withdraw_bill(before.leg);
@@ -163,7 +163,7 @@ impl Engine {
         }
     }
 
-    /// Makes sure that the further minutes of a talk are reserved if somebody who pays has limited minutes.
+    /// Schedules the reservation of the next minute if any payer has a duration limit.
     fn watch_minutes(&mut self, leg: LegId) {
         let bill = self.state.bills.get(&leg).filter(|bill| !bill.is_last);
         let Some((bill, until)) = bill.and_then(|bill| Some((bill, bill.paid_until()?))) else {
@@ -174,13 +174,12 @@ impl Engine {
         }
     }
 
-    /// True if somebody who pays has limited minutes.
     fn has_minutes(&self, bill: &BillRow) -> bool {
         let has_minutes = |key| self.limits_of(&key).is_some_and(LimitSpec::limits_duration);
         bill.payer_keys().any(has_minutes)
     }
 
-    /// A leg has ended: minutes that were reserved and not begun are given back.
+    /// Closes the bill of an ended leg, and refunds the reserved minutes that were not started.
     pub(crate) fn close_bill(&mut self, leg: LegId, ended_at: TimeMs) {
         let Some(bill) = self.state.bills.remove(&leg) else {
             return;
@@ -193,13 +192,13 @@ impl Engine {
             let row = self.spending_row(&key);
             row.calls = row.calls.saturating_sub(1);
             row.refund(reserved, bill.minutes.saturating_sub(begun), bill.price);
-            // Where only calls are limited, nobody has reserved further minutes.
+            // Further minutes are not reserved in advance if only the number of calls is limited.
             row.spend(now, begun.saturating_sub(bill.minutes), bill.price);
         }
     }
 
-    /// An attempt was lost with its node. The far end may have answered it, and then charges for it. So it
-    /// counts as a call with one minute, and the next attempt has to fit the limits as a further call.
+    /// Closes the bill of an attempt that was lost with its node. The far end may have answered and will then charge
+    /// for it, so it counts as a one-minute call, and the next attempt counts as another call.
     pub(crate) fn close_lost_bill(&mut self, leg: LegId) {
         let now = self.state.meta.now;
         if let Some(bill) = self.state.bills.get_mut(&leg) {
@@ -208,7 +207,7 @@ impl Engine {
         self.close_bill(leg, now);
     }
 
-    /// The call of this leg is tried anew over another way, and counts there.
+    /// Withdraws the bill of a leg whose call is retried over another route and counted there.
     fn withdraw_bill(&mut self, leg: LegId) {
         let Some(bill) = self.state.bills.get(&leg).cloned() else {
             return;
@@ -243,7 +242,7 @@ impl Engine {
         }
         let site = self.site(&bill.tenant);
         let at = site.map(|site| site.tariff.periods(now));
-        // Several if nobody could look in time, such as without a majority.
+        // More than one if the deadline fired late, for example without quorum.
         let soon = now.plus(limits::MINUTE_AHEAD_MS);
         let more = bill.minutes_by(soon).saturating_sub(bill.minutes).max(1);
         for key in bill.payer_keys() {
@@ -257,7 +256,7 @@ impl Engine {
         self.watch_minutes(leg);
     }
 
-    /// The talk gets no further minute: its parties are told by a tone.
+    /// Starts the call's last permitted minute with a warning tone.
     fn begin_last_minute(&mut self, bill: &BillRow, key: TenantKey<Payer>, limit: Limit) {
         let now = self.state.meta.now;
         if let Some(bill) = self.state.bills.get_mut(&bill.leg) {
@@ -274,7 +273,7 @@ impl Engine {
         self.state.set_deadline(now.plus(limits::LAST_MINUTE_TONE_MS), Deadline::Minute(bill.leg));
     }
 
-    /// The tone is over, or the last minute itself.
+    /// Handles the end of the warning tone or of the last minute.
     fn last_minute_due(&mut self, bill: &BillRow, until: TimeMs) {
         let ends_at = until.before(limits::LAST_MINUTE_CUT_MS);
         let Some(call) = self.call_billed(bill) else {
@@ -289,7 +288,7 @@ impl Engine {
         self.mark_ending(call, bill.leg, Cause::SPENT);
     }
 
-    /// The parties of a call hear each other again.
+    /// Stops the warning tone and restores the parties' audio.
     pub(crate) fn end_last_minute_tone(&mut self, id: CallId, leg: LegId) {
         let call = self.state.calls.get(&id);
         if call.is_some_and(|call| call.last_minute == Some(leg))
@@ -299,7 +298,7 @@ impl Engine {
         }
     }
 
-    /// A site was put in force. Its limits hold for calls under way too, from now on.
+    /// Applies a new site's limits, from now on also to calls in progress.
     pub(crate) fn reconcile_spending(&mut self, site: &Site) {
         let gone = self
             .state
@@ -314,7 +313,7 @@ impl Engine {
             .values()
             .filter(|call| call.tenant == site.tenant && !call.is_over() && call.emergency.is_none());
         let legs = calls.flat_map(|call| call.legs.iter().map(move |leg| (call, leg)));
-        // A leg without a target has called us.
+        // A leg without a target is inbound.
         let legs = legs
             .filter(|(_, leg)| leg.is_live() && leg.target.is_some() && !matches!(leg.want, DesiredLegState::End(_)));
         let outward = legs.filter_map(|(call, leg)| {
@@ -336,7 +335,7 @@ impl Engine {
                     self.watch_minutes(leg);
                     continue;
                 }
-                // It was counted for others only, or nobody has reserved its minutes so far.
+                // The bill lacks a new payer, or its minutes have not been reserved so far.
                 self.withdraw_bill(leg);
                 self.end_last_minute_tone(outgoing.call, leg);
             }

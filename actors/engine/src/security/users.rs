@@ -54,7 +54,7 @@ impl Engine {
         Reply::Done
     }
 
-    /// Clears what a predecessor has left at a portal user's extension.
+    /// Clears the previous user's settings at a portal user's extension.
     fn occupy_extension(&mut self, user: &UserRow) {
         let tenant = &user.access.tenant;
         if let Some(extension) = &user.access.extension
@@ -117,7 +117,7 @@ impl Engine {
         let Some(mut user) = self.state.users.get(name).filter(is_current).cloned() else {
             return Reply::Refused(Rejection::Stale);
         };
-        // The API explains it, so only a concurrent change gets here.
+        // The API explains this case, so only a concurrent change gets here.
         if self.is_admin_lockout(self.state.batch.token, &user, &change) {
             return Reply::Refused(Rejection::Stale);
         }
@@ -204,8 +204,8 @@ impl Engine {
         Reply::Done
     }
 
-    /// Revokes what the previous role and scope gave. Streams, monitoring, playback links, softphones and commands in
-    /// flight all end with their session.
+    /// Revokes what the previous role and scope granted. Streams, monitoring, playback links, softphones and commands
+    /// in flight all end with their session.
     fn regrant_access(&mut self, old: &UserRow, user: &mut UserRow) {
         self.log_out_user(old);
         let tenant = &old.access.tenant;
@@ -231,7 +231,7 @@ impl Engine {
         }
     }
 
-    /// Uses up the TOTP code or invitation of a login, so that no node accepts it again.
+    /// Consumes the TOTP code or invitation of a login, so that no node accepts it again.
     fn consume_proof(
         &mut self,
         user: &mut UserRow,
@@ -320,7 +320,7 @@ impl Engine {
         }
     }
 
-    /// Revokes the tokens of an extension whose user has left, and notes that the next one is a successor.
+    /// Revokes the tokens of an extension whose user has left, and marks it as vacated for the next user.
     fn vacate_extension(&mut self, tenant: &TenantId, extension: Extension) {
         self.revoke_extension_tokens(tenant, &extension);
         let id = self.mint_id();
@@ -345,7 +345,7 @@ impl Engine {
         self.event("user.removed", name, []);
     }
 
-    /// Removes the users of agents, extensions and clients that have left the site.
+    /// Removes the users of agents, extensions and clients that were removed from the site.
     pub(crate) fn reconcile_users(&mut self, site: &Site) {
         let orphans = self
             .state

@@ -1,7 +1,7 @@
-//! Counting: each fact once, in the live tally of its subject and in that of the quarter
-//! of an hour in which it happened. Outcomes of calls, which may still change, are counted in quarters only.
+//! Counts each event once in its subject's live counters, and once in the 15-minute interval in which it happened. Call
+//! outcomes, which may still change, are counted in intervals only.
 //!
-//! Invariant: the sum of all quarters of a subject is its live tally, apart from the demo's synthetic history.
+//! Invariant: a subject's intervals sum to its live counters, apart from the demo's synthetic history.
 
 use strowger_model::acd::agent::{AgentState, MISSED};
 use strowger_model::acd::agent_span::AgentSpanRow;
@@ -34,7 +34,7 @@ impl Engine {
         self.state.sites.get(tenant)?.tenures.queue_owners.get(queue)
     }
 
-    /// The second subject in which a queue's facts count, unless `select` picks the first owner's share.
+    /// The per-client subject in which a queue's facts also count, unless `select` picks the first owner.
     fn stored_share(
         &self,
         (tenant, subject): &TenantKey<Subject>,
@@ -44,13 +44,13 @@ impl Engine {
         (share > 0).then(|| (tenant.clone(), subject.share_subject(share)))
     }
 
-    /// Leaves the live tally alone, whose growth the wallboard and metrics take for current traffic.
+    /// Does not touch the live counters, whose growth the wallboard and metrics read as current traffic.
     pub(crate) fn count_in_interval(&mut self, subject: TenantKey<Subject>, at: TimeMs, fact: Fact) {
         let quarter = self.state.intervals.tallies.entry((subject, quarter_of(at)));
         quarter.or_default().record(fact);
     }
 
-    /// Applies a change to the live tally and to that of the current quarter.
+    /// Applies a change to the live counters and to the current interval.
     pub(crate) fn count_with(&mut self, subject: TenantKey<Subject>, change: impl Fn(&mut StatsCounters)) {
         let share = self.stored_share(&subject, QueueOwners::current_share);
         for subject in share.into_iter().chain([subject]) {
@@ -59,7 +59,7 @@ impl Engine {
         }
     }
 
-    /// Undoes a change in the live tally and in the quarter of `at`.
+    /// Undoes a change in the live counters and in the interval of `at`.
     pub(crate) fn retract_count(
         &mut self,
         subject: TenantKey<Subject>,
@@ -76,13 +76,13 @@ impl Engine {
         quarter.or_default().add(&counted);
     }
 
-    /// A subject, after the current client's share of it.
+    /// The current owner's per-client subject, if any, followed by the subject itself.
     pub(crate) fn with_current_share(&self, subject: TenantKey<Subject>) -> Vec<Subject> {
         let share = self.stored_share(&subject, QueueOwners::current_share);
         share.into_iter().chain([subject]).map(|key| key.1).collect()
     }
 
-    /// Changes the count of an outcome in the quarter of `at`.
+    /// Adjusts an outcome's count in the interval of `at`.
     pub(crate) fn count_outcome_at(&mut self, subject: TenantKey<Subject>, at: TimeMs, name: &str, change: i64) {
         let changes = self.state.intervals.outcomes.entry((subject, quarter_of(at))).or_default();
         *changes.entry(name.to_owned()).or_default() += change;
@@ -93,26 +93,25 @@ impl Engine {
         self.state.figures.get_or_insert_with(subject, new)
     }
 
-    /// How fast a queue moves, to be changed.
+    /// A queue's wait estimator, created if missing.
     fn estimator_row(&mut self, queue: &TenantKey<Subject>) -> &mut WaitEstimator {
         self.figure_row(queue).pace.get_or_insert_default()
     }
 
-    /// Counts a fact of a queue that happens now.
+    /// Counts an event for a queue at the current time.
     pub(crate) fn count_queue(&mut self, tenant: &TenantId, queue: &QueueName, fact: Fact) {
         let subject = (tenant.clone(), Subject::Queue(queue.clone()));
         self.estimator_row(&subject).record(fact);
         self.count(subject, self.state.meta.now, fact);
     }
 
-    /// Counts a fact of an agent that happens now.
+    /// Counts an event for an agent at the current time.
     pub(crate) fn count_agent(&mut self, agent: &TenantKey<AgentId>, fact: Fact) {
         let subject = (agent.0.clone(), Subject::Agent(agent.1.clone()));
         self.count(subject, self.state.meta.now, fact);
     }
 
-    /// Counts the outcomes of a call that is over, in the quarter in which the call ended. `before` are those
-    /// that were counted for it so far.
+    /// Counts an ended call's outcomes in the interval in which it ended, replacing those counted `before`.
     pub(crate) fn count_outcome(&mut self, cdr: &CdrRow, before: &[CountedOutcome]) {
         let now = cdr.counted_outcomes();
         if now == before {
@@ -123,7 +122,7 @@ impl Engine {
             for subject in outcome.subjects() {
                 let subject = (cdr.tenant.clone(), subject);
                 if !self.state.figures.contains_key(&subject) {
-                    // Lists find the subjects by these rows.
+                    // Listings enumerate subjects by these rows.
                     self.figure_row(&subject);
                 }
                 let share = self
@@ -135,8 +134,8 @@ impl Engine {
         }
     }
 
-    /// Counts how a caller left the queue after `wait_ms`. Returns the fact, to be counted also for
-    /// the agent who answered, if one did.
+    /// Counts how a caller left the queue after `wait_ms`. Returns the event, so that it can also be counted for the
+    /// answering agent.
     pub(crate) fn count_departure(&mut self, key: &TenantKey<QueueName>, wait_ms: u64, how: Disposition) -> Fact {
         let spec = self.queue_spec(key);
         let target_ms = spec.map_or(limits::SL_TARGET_MS, |spec| spec.sl_ms);
@@ -162,8 +161,8 @@ impl Engine {
         fact
     }
 
-    /// Counts the talk of a call of a queue that is over, or that of an agent who took its caller over from a
-    /// colleague. Returns the fact, to be noted on the call.
+    /// Counts the talk time of an ended queue call, or of an agent who received it by transfer. Returns the event to
+    /// attach to the call.
     #[must_use]
     pub(crate) fn count_talk(&mut self, call: &CallRow, talk_ms: u64) -> Option<CountedFact> {
         let queue = call.visit.as_ref().map(|visit| visit.queue.clone());
@@ -181,8 +180,8 @@ impl Engine {
         Some(CountedFact { at: self.state.meta.now, queue, agent: call.agent.clone(), fact })
     }
 
-    /// Counts that the agent of this talk has passed its caller on, and notes it on this call. Does
-    /// nothing for a talk without an agent.
+    /// Counts a transfer by the segment's agent, and attaches the event to the call. A no-op if the segment has no
+    /// agent.
     pub(crate) fn count_transfer(&mut self, id: CallId, tenant: &TenantId, talk: &Talk) {
         let Some(agent) = &talk.agent else {
             return;
@@ -194,8 +193,8 @@ impl Engine {
         self.attach_fact(id, talk.queue.as_ref(), Some(agent), Fact::Transferred);
     }
 
-    /// Counts an agent's time up to now, as spent in the state shown so far. To be called
-    /// before that state, or the queue served, changes.
+    /// Counts an agent's time up to now under the last reported state. Must be called before that state or the served
+    /// queue changes.
     pub(crate) fn count_agent_time(&mut self, key: &TenantKey<AgentId>) {
         let now = self.state.meta.now;
         if let Some(agent) = self.state.agents.get_mut(key) {
@@ -204,10 +203,10 @@ impl Engine {
         }
     }
 
-    /// Does not count wrap-up for a time in which the exchange stood still. `before` is the time of the last entry.
+    /// Excludes cluster downtime from wrap-up time. `before` is the time of the previous entry.
     ///
-    /// While nothing happens the log has no entries either, so only a deadline that no tick has followed shows a
-    /// standstill. One comes at least every [`limits::EVENTS_PRUNE_EVERY_MS`]: no more than that is counted too much.
+    /// An idle cluster writes no entries either, so only an overdue deadline reveals downtime. One is due at least
+    /// every [`limits::EVENTS_PRUNE_INTERVAL_MS`], which bounds the overcount.
     pub(crate) fn exclude_downtime(&mut self, before: TimeMs) {
         let now = self.state.meta.now;
         let stopped = self.state.deadlines.first().map(|(due, _)| before.max(*due));
@@ -223,7 +222,7 @@ impl Engine {
         }
     }
 
-    /// Counts the time from `from` to `to` as spent in the state that an agent is shown in.
+    /// Counts the time from `from` to `to` under the agent's reported state.
     fn count_span(&mut self, key: &TenantKey<AgentId>, from: TimeMs, to: TimeMs) {
         let Some(agent) = self.state.agents.get(key) else {
             return;
@@ -292,7 +291,7 @@ impl Engine {
         Some(name.to_owned())
     }
 
-    /// Counts a fact for the client of a call, unless a queue has counted it.
+    /// Counts an event for the client of a call, unless a queue has counted it.
     pub(crate) fn count_for_client(&mut self, cdr: &CdrRow, counted: &CountedFact) {
         let is_outside_queues =
             matches!(counted.fact, Fact::Outbound { .. } | Fact::OutboundWrapped(_) | Fact::Ivr { .. });
@@ -301,7 +300,7 @@ impl Engine {
         }
     }
 
-    /// An agent answered: counts by how much the estimated wait was wrong.
+    /// Counts the error of the wait estimate when an agent answers.
     pub(crate) fn count_wait_estimate_error(&mut self, id: CallId) {
         let Some(call) = self.state.calls.get(&id) else {
             return;
@@ -327,15 +326,14 @@ impl Engine {
         }
     }
 
-    /// Notes time that an agent has spent in wrap-up on the call that is wrapped up. Does nothing for other
-    /// facts.
+    /// Attaches wrap-up time to the call being wrapped up. Ignores other events.
     fn note_wrap_up(&mut self, key: &TenantKey<AgentId>, queue: Option<&QueueName>, fact: Fact) {
         let last = self.last_talk_of(key);
         let last = last.filter(|_| matches!(fact, Fact::Wrapped(_) | Fact::OutboundWrapped(_)));
         let Some(call) = last.map(|last| last.call) else {
             return;
         };
-        // The caller may have been passed on, and talk with somebody else.
+        // The call may still be live after a transfer.
         let is_live = self.state.calls.get(&call).is_some_and(|row| !row.recorded);
         if is_live {
             return self.attach_fact(call, queue, Some(&key.1), fact);
@@ -344,8 +342,7 @@ impl Engine {
         self.state.batch.wrapped.push((call, wrapped));
     }
 
-    /// Counts what the caller of a call that is over has said about the talk. Returns the fact, to be
-    /// noted on the call.
+    /// Counts the post-call survey result of an ended call. Returns the event to attach to the call.
     #[must_use]
     pub(crate) fn count_survey(&mut self, call: &CallRow) -> Option<CountedFact> {
         let survey = call.survey.as_ref()?;

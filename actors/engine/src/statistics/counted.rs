@@ -1,7 +1,7 @@
-//! Facts noted on the calls of which they were counted, and callers who come to a queue again although
-//! an agent has answered them there.
+//! Wait reasons, and repeat callers for first-call resolution (FCR): callers who return to a queue in which an agent
+//! has already answered them.
 //!
-//! Invariant: every answer is counted as one that did not help at most once.
+//! Invariant: each answered call is counted as unresolved at most once.
 
 use strowger_model::acd::last_contact::{LastContactRow, contact_key};
 use strowger_model::acd::saved_position::redial_number;
@@ -18,7 +18,7 @@ use strowger_state::store::read_row;
 use crate::Engine;
 
 impl Engine {
-    /// Looks at the callers who have come to queues with the last command, or were answered there.
+    /// Processes the callers who entered a queue or were answered during the last command.
     pub(crate) fn track_repeat_callers(&mut self, rows: &mut dyn Rows) {
         for call in std::mem::take(&mut self.state.batch.own_crm.released) {
             self.note_hindrance(call);
@@ -38,7 +38,7 @@ impl Engine {
         }
     }
 
-    /// Notes why a caller who has come to a queue was offered to nobody yet.
+    /// Records why a queued caller has not been offered to an agent yet.
     fn note_hindrance(&mut self, id: CallId) {
         let hindrance = self.hindrance_of(id);
         if hindrance.is_some()
@@ -49,7 +49,7 @@ impl Engine {
     }
 
     fn hindrance_of(&self, id: CallId) -> Option<WaitReason> {
-        // A call that is held back for a moment is looked at when that is over.
+        // A call that is waiting for its screen pop is evaluated once it is released.
         let call = self.state.calls.get(&id).filter(|call| !call.awaits_screen_pop())?;
         Some(match self.live_wait_reason(call)? {
             LiveWaitReason::Rings(_) | LiveWaitReason::Unheard => return None,
@@ -66,7 +66,7 @@ impl Engine {
         })
     }
 
-    /// The words by which a caller is known in the next call; `None` for somebody who may be anybody.
+    /// The key that identifies a caller across calls; `None` for an anonymous caller.
     fn lasting_name(&self, call: &CallRow) -> Option<String> {
         let customer = call.customer.as_ref();
         let customer = customer.map(|customer| format!("customer {customer}"));
@@ -83,14 +83,13 @@ impl Engine {
         self.writer(rows).put(Table::Contact, &key, &row);
     }
 
-    /// A caller comes to a queue. If an agent has answered the same caller there lately, that answer has
-    /// not helped.
+    /// Counts a repeat call if an agent answered the same caller in this queue within the FCR window.
     fn note_return(&mut self, rows: &mut dyn Rows, contact: &QueueContact, caller: &str) {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get(&contact.call) else {
             return;
         };
-        // A customer whom we dialled has not called again.
+        // An outbound call is not a repeat call.
         if self.has_level(3) && call.caller().is_some_and(|leg| leg.is_outside_party() && leg.target.is_some()) {
             return;
         }
@@ -99,7 +98,7 @@ impl Engine {
             let key = contact_key(at, &tenant, queue, caller);
             let row = read_row::<LastContactRow>(rows, Table::Contact, &key);
             let is_meant = |row: &LastContactRow| {
-                // A caller who was answered in this call is back from hold, or was passed on.
+                // A caller answered in this same call was requeued from hold or transferred.
                 row.call != contact.call && now.since(row.at) <= limits::RESOLVED_MS
             };
             let Some(row) = row.filter(is_meant) else {
@@ -108,7 +107,7 @@ impl Engine {
             self.writer(rows).delete(Table::Contact, &key);
             self.count_queue(&tenant, queue, Fact::CalledAgain);
             let agent = (tenant, row.agent);
-            // The agent may have left the site since.
+            // The agent may have been removed since.
             let is_there = self.state.agents.contains_key(&agent);
             if is_there {
                 self.count_agent(&agent, Fact::CalledAgain);

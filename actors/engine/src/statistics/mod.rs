@@ -1,4 +1,4 @@
-//! Statistics: the rules that `apply` runs.
+//! State transitions for statistics.
 
 mod attribution;
 mod count;

@@ -1,7 +1,7 @@
-//! The parts of a record that only statements of client companies need: whether the caller came after hours,
-//! how long wrap-up took, and for which company a call outside was made. And statements as they were sent.
+//! CDR details that only client statements need: whether a call came after hours, how long wrap-up took, and which
+//! client an outbound call was made for. Also stores statements as they were sent.
 //!
-//! Invariant: the wrap-ups noted on calls and in their records add up to the wrap-up in the figures.
+//! Invariant: the wrap-up times attached to calls and CDRs sum to the wrap-up time in the statistics.
 
 use strowger_model::call::cdr::{CdrRow, read_cdr};
 use strowger_model::command::{Rejection, Reply};
@@ -17,7 +17,7 @@ use strowger_model::statistics::statement::StatementRow;
 use crate::Engine;
 
 impl Engine {
-    /// True if a caller comes to a number whose hours are closed. Emergency calls and codes do not count.
+    /// Whether a call arrives at a number outside its business hours. Emergency calls and feature codes do not count.
     pub(crate) fn is_after_hours(&self, site: &Site, to: &str, destination: &Destination) -> bool {
         let is_led =
             !matches!(destination, Destination::Emergency { .. } | Destination::Refused(_) | Destination::Code(..));
@@ -42,7 +42,7 @@ impl Engine {
         Some(())
     }
 
-    /// Adds to the records of calls that are over the wrap-ups that have ended with this command.
+    /// Adds the wrap-ups that ended in this command to the CDRs of their calls.
     pub(crate) fn complete_wrap_ups(&mut self, rows: &mut dyn Rows) {
         for (id, wrapped) in std::mem::take(&mut self.state.batch.wrapped) {
             let mut new = self.state.batch.cdrs.iter_mut();
@@ -63,8 +63,8 @@ impl Engine {
         }
     }
 
-    /// Keeps a statement as its client company gets it. The first one of a month stays: a node that goes on
-    /// after a death sends the same.
+    /// Stores a statement as sent to its client. The first one for a month wins, so that a node taking over after a
+    /// crash sends the same one.
     pub(crate) fn store_statement(&mut self, rows: &mut dyn Rows, row: &StatementRow) -> Reply {
         if self.site(&row.tenant).is_none() {
             return Reply::Refused(Rejection::NotFound(format!("tenant {}", row.tenant)));

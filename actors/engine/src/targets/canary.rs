@@ -18,7 +18,7 @@ use strowger_state::store::truncate_for_audit;
 use crate::Engine;
 
 impl Engine {
-    /// Starts new and edited canaries. A rollback outlives edits, and its removal from the site for a while.
+    /// Starts new and edited canaries. A rollback survives edits, and for a while the canary's removal from the site.
     pub(crate) fn reconcile_canaries(&mut self, before: Option<&Site>, site: &Site) {
         let gone = self.state.canaries.keys_if(|_, row| {
             row.tenant == site.tenant
@@ -145,7 +145,7 @@ impl Engine {
         Some(())
     }
 
-    /// What is known so far of the candidate's other active calls.
+    /// The partial sample from the candidate's other active calls.
     fn active_sample(&self, goal: &Goal, site: &Site, run: Option<u64>, ended: CallId) -> Sample {
         let is_meant = |call: &&CallRow| {
             call.id != ended && !call.recorded && call.canaries.iter().any(|mark| mark.is_candidate && mark.run == run)

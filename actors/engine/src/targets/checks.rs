@@ -10,7 +10,7 @@ use strowger_model::targets::{TargetChange, TargetCheck, TargetRow, TargetSpec};
 use crate::Engine;
 
 impl Engine {
-    /// Forgets the status of targets whose goal was changed or removed.
+    /// Resets the status of targets whose goal was changed or removed.
     pub(crate) fn reconcile_targets(&mut self, before: Option<&Site>, site: &Site) {
         for (name, old) in before.iter().flat_map(|before| &before.targets) {
             if site.targets.get(name).is_none_or(|new| new.goal != old.goal) {

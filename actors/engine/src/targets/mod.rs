@@ -1,4 +1,4 @@
-//! Targets and canaries: the rules that `apply` runs.
+//! State transitions for targets and canaries.
 
 mod canary;
 mod checks;

@@ -1,4 +1,4 @@
-//! Training calls: the rules that `apply` runs.
+//! State transitions for training calls.
 
 mod results;
 mod stages;

@@ -1,4 +1,4 @@
-//! What a training call leaves in place of a CDR.
+//! Training call results, which are stored instead of a CDR.
 
 use strowger_model::call::CallRow;
 use strowger_model::operations::event::Value;

@@ -43,7 +43,7 @@ impl Engine {
         }
     }
 
-    /// A training call has its review already.
+    /// Requests a review for a keyword match. Training calls are skipped, since they already have one.
     fn review_for_keyword(&mut self, recording: &RecordingRow, rule: String, markers: Vec<(u64, String)>) {
         let spec = self.site(&recording.tenant).and_then(|site| site.keywords.get(&rule));
         let Some(spec) = spec.filter(|_| recording.training.is_none()) else {

@@ -1,3 +1,3 @@
-//! Transcripts: the rules that `apply` runs.
+//! State transitions for transcripts.
 
 mod jobs;

@@ -1,10 +1,9 @@
-//! Trunks: which one a call goes out over, and the channels that calls hold on them, in both
-//! directions. Channels are seized and given back by commit.
+//! Trunk selection for outbound calls, and channel accounting in both directions. Channels are seized and released by
+//! commit.
 //!
-//! A leg holds a channel from the commit that makes it to the commit of its end; a leg
-//! of a call that was lost with its node holds it until its far end has answered our
-//! BYE or CANCEL, or for `limits::ORPHANED_LEG_MS`. Every attempt of a failover holds a
-//! channel of its own, so that the far end never counts more than we do.
+//! A leg holds a channel from the commit that creates it to the commit that ends it. A leg orphaned by a node failure
+//! holds it until the far end has answered our BYE or CANCEL, or for `limits::ORPHANED_LEG_MS`. Each failover attempt
+//! holds its own channel, so that the far end never counts more channels than we do.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -25,7 +24,7 @@ use strowger_state::State;
 use crate::Engine;
 
 pub(crate) enum DialOutError {
-    /// Every trunk that could take the call is full, too busy, or has an open breaker.
+    /// Every eligible trunk is full, rate-limited, or has an open breaker.
     Full,
     /// Every destination has been tried, or there is none.
     Tried,
@@ -42,7 +41,7 @@ impl DialOutError {
 }
 
 impl Engine {
-    /// Rows for the trunks of a site; counters of known ones stay.
+    /// Creates rows for a site's new trunks. Existing counters are preserved.
     pub(crate) fn reconcile_trunks(&mut self, site: &Site) {
         for name in site.trunks.keys() {
             let key = (site.tenant.clone(), name.clone());
@@ -95,7 +94,7 @@ impl Engine {
         }
     }
 
-    /// Gives a channel back, unless an orphaned leg still holds it.
+    /// Releases a channel, unless an orphaned leg still holds it.
     pub(crate) fn free_channel(&mut self, trunk: &TenantKey<TrunkName>, leg: LegId) {
         if self.state.orphaned_legs.contains_key(&leg) {
             return;
@@ -103,7 +102,7 @@ impl Engine {
         remove_member(&mut self.state.channels, trunk, &leg);
     }
 
-    /// Gives back the channel of a leg that ended with `cause`.
+    /// Releases the channel of a leg that ended with `cause`.
     pub(crate) fn release_leg_channel(
         &mut self,
         trunk: &TenantKey<TrunkName>,
@@ -117,8 +116,7 @@ impl Engine {
         }
     }
 
-    /// Reports a channel that is given back although the far end has not said that it is free
-    /// there.
+    /// Reports a channel that is released without confirmation from the far end.
     pub(crate) fn warn_unconfirmed_release(&mut self, trunk: &TenantKey<TrunkName>, leg: LegId, call: CallId) {
         if let Some(row) = self.state.trunks.get_mut(trunk) {
             row.doubtful += 1;
@@ -127,7 +125,7 @@ impl Engine {
         self.event("trunk.doubtful", &trunk.1, fields);
     }
 
-    /// Reports the channels of a call whose owner never said that its legs have ended.
+    /// Reports the channels of a call whose owner never reported the end of its legs.
     pub(crate) fn warn_unreleased_channels(&mut self, id: CallId) {
         let Some(call) = self.state.calls.get(&id) else {
             return;
@@ -139,8 +137,8 @@ impl Engine {
         }
     }
 
-    /// Takes a channel for a call that comes in over a trunk. An emergency call gets one though all
-    /// are in use: the far end has found one free.
+    /// Seizes a channel for an inbound call. An emergency call gets one even on a full trunk, since the far end has
+    /// found one free.
     pub(crate) fn seize_incoming(&mut self, id: CallId, is_emergency: bool) -> Result<(), Cause> {
         let Some(call) = self.state.calls.get(&id) else {
             return Ok(());
@@ -165,20 +163,19 @@ impl Engine {
         Ok(())
     }
 
-    /// Sends a call out over the next trunk and destination that were not tried yet. A forwarded
-    /// call goes to the number that the phone named.
+    /// Dials the next untried trunk and destination. A forwarded call goes to its forward target.
     pub(crate) fn dial_out(&mut self, id: CallId, forwarded: Option<ForwardInfo>) -> Result<(), DialOutError> {
         self.dial_trunks(id, forwarded, None)
     }
 
-    /// Replaces a failed or silent trunk leg with the next attempt. False if there is none.
+    /// Replaces a failed or unresponsive trunk leg with the next attempt. Returns false if there is none.
     pub(crate) fn dial_next_trunk(&mut self, id: CallId, leg: &LegRow) -> bool {
         let external = ExternalDial::repeating(leg, leg.first_attempt());
         self.dial_trunks(id, leg.forwarded.clone(), external).is_ok()
     }
 
-    /// As `State::dial_out`, also for an external leg. That is never an automatic call, even within a callback, so
-    /// breakers and pacing do not hold it.
+    /// Like `Self::dial_out`, but also for an external leg. An external leg is never an automatic call, even within a
+    /// callback, so breakers and pacing do not apply to it.
     pub(crate) fn dial_trunks(
         &mut self,
         id: CallId,
@@ -196,7 +193,7 @@ impl Engine {
             (None, Some(forwarded)) => forwarded.to.clone(),
             (None, None) => self.dialled_number(&site, call),
         };
-        // An outside agent or group member is reached the same way whoever calls.
+        // The route to an external agent or group member does not depend on the caller.
         let by = routed_extension(call, forwarded.as_ref()).filter(|_| external.is_none() || forwarded.is_some());
         let Some((rule, number)) = outbound_route_for(&site, by, &to) else {
             return Err(DialOutError::Tried);
@@ -216,7 +213,7 @@ impl Engine {
         let mut limited = BTreeMap::new();
         let mut full = BTreeSet::new();
         let (mut is_barred, mut slots) = (false, BTreeSet::new());
-        // Destinations that are down are tried when no other is left.
+        // Destinations that are down are tried only in a second pass.
         let twice = [false, true].into_iter();
         for (avoided, name) in twice.flat_map(|avoided| trunks.iter().map(move |name| (avoided, *name))) {
             let Some(spec) = site.trunks.get(name) else {
@@ -290,12 +287,12 @@ impl Engine {
         })
     }
 
-    /// True when a trunk's failure is one that another destination may not have.
+    /// Whether a failure may be specific to this destination, so that another is worth trying.
     pub(crate) fn is_failover_cause(cause: Cause) -> bool {
         is_failover_status(cause.status)
     }
 
-    /// Notes that one address of a destination's host has not taken a call, while others are left.
+    /// Records that one address of a destination's host has failed while others remain.
     pub(crate) fn record_failed_address(&mut self, id: CallId, leg: LegId, other_than: Option<SocketAddr>) {
         let leg = self.state.calls.leg_mut(id, leg);
         if let Some(leg) = leg.filter(|leg| matches!(leg.transport_role(), LegRole::Trunk(..))) {
@@ -303,8 +300,7 @@ impl Engine {
         }
     }
 
-    /// Keeps the live legs of a call whose node died as orphaned legs. The node that holds their
-    /// service address now ends them.
+    /// Orphans the live legs of a call whose node failed. The new holder of their service address ends them.
     pub(crate) fn orphan_legs(&mut self, id: CallId) {
         let Some(call) = self.state.calls.get(&id).cloned() else {
             return;
@@ -314,8 +310,7 @@ impl Engine {
         }
     }
 
-    /// Keeps one leg as an orphaned leg. Its far end is told `cause`, unless the leg was to end
-    /// with another one already.
+    /// Orphans one leg. It is released with `cause`, unless it was already ending with another.
     pub(crate) fn orphan_leg(&mut self, call: &CallRow, leg: &LegRow, cause: Cause) {
         let row = self.orphaned_leg_row(call, leg, cause);
         let until = row.until;
@@ -323,7 +318,7 @@ impl Engine {
         self.state.set_deadline(until, Deadline::Leftover(leg.id));
     }
 
-    /// Rebuilds the channels a call's legs hold.
+    /// Rebuilds the channel index from live and orphaned legs.
     pub(crate) fn index_channels(&mut self) {
         let calls = self.state.calls.values();
         let live = calls.flat_map(|call| {
@@ -340,7 +335,8 @@ impl Engine {
         }
     }
 
-    /// True if another destination or address of the same trunk follows a failed leg, and speaks for the trunk.
+    /// Whether a failed leg is followed by another destination or address of the same trunk, whose result then counts
+    /// for the trunk's health.
     fn fails_over_within_trunk(&self, id: CallId, leg: LegId, cause: Cause) -> Option<bool> {
         let call = self.state.calls.get(&id).filter(|_| Self::is_failover_cause(cause))?;
         let own = call.leg(leg)?;
@@ -355,8 +351,7 @@ impl Engine {
         )
     }
 
-    /// Learns from the answer (`None`) or the end of a leg whether its destination answers, and
-    /// counts a call that the carrier refuses.
+    /// Updates a destination's health from a leg's answer (`None`) or end, and counts carrier rejections.
     pub(crate) fn update_trunk_health(&mut self, call: CallId, leg: LegId, cause: Option<Cause>) {
         if self.has_level(3) && cause.is_none_or(|cause| self.fails_over_within_trunk(call, leg, cause) != Some(true)) {
             self.judge_trunk_leg(call, leg, cause);
@@ -374,7 +369,7 @@ impl Engine {
             // Another address of the same host may still answer.
             return;
         }
-        // An end after our own CANCEL, or after the answer, says nothing about the destination.
+        // An end after our own CANCEL, or after the answer, is no evidence about the destination.
         let asked = leg.want == DesiredLegState::Alert && leg.connected_at().is_none();
         let trunk = (call.tenant.clone(), name.clone());
         let destination = self.destination_of(&trunk, &target.uri);
@@ -384,7 +379,7 @@ impl Engine {
         let answers = match cause {
             None => true,
             Some(Cause::SILENCE) if asked => false,
-            // "Unavailable" may be said of the called party, or of a full carrier.
+            // 408, 503 and 504 are inconclusive: they may refer to the called party or to a congested carrier.
             Some(cause) if asked && !matches!(cause.status, 408 | 503 | 504) => true,
             Some(_) => return,
         };
@@ -398,8 +393,8 @@ impl Engine {
         }
     }
 
-    /// Sends the call out over a trunk. Returns how it ends if no trunk takes it, or if the extension
-    /// that pays for it has too many calls over trunks.
+    /// Dials out over a trunk. Returns the call's ending if no trunk accepts it, or if the charged extension has
+    /// reached its outbound limit.
     pub(crate) fn ring_trunk(
         &mut self,
         id: CallId,
@@ -433,7 +428,7 @@ fn routed_extension<'c>(call: &'c CallRow, forwarded: Option<&'c ForwardInfo>) -
 
 /// The trunks of a route that a call may use, in the order in which it tries them.
 fn usable_trunks<'r>(site: &Site, rule: &'r RouteSpec, call: &CallRow, to: &str) -> Vec<&'r TrunkName> {
-    // The customer of a callback has dialled nothing in this call, and is called over any trunk.
+    // A callback's customer dialled nothing in this call, so hairpin prevention does not apply.
     let back = hairpin_trunk(&call.from, &call.to, to).filter(|_| call.callback.is_none());
     let task = call.task.as_ref().filter(|_| call.is_dialling_task());
     let campaign = task.and_then(|task| site.campaign(&task.campaign));

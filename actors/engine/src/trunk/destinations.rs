@@ -1,5 +1,4 @@
-//! Destinations of trunks that stop answering and answer again: learnt from OPTIONS where the
-//! site wants them checked, and from calls.
+//! Reachability of trunk destinations, learnt from calls and, if qualify is enabled, from OPTIONS probes.
 
 use strowger_model::command::{DestinationProbeResult, Rejection, Reply};
 use strowger_model::ids::{TenantKey, TrunkName};
@@ -11,9 +10,8 @@ use strowger_model::trunk::{Destination, TrunkReachability, TrunkRow};
 use crate::Engine;
 
 impl Engine {
-    /// True when a call should try every other way before this one. A destination that is not
-    /// checked gets its usual turn now and then; otherwise nobody would notice that it answers
-    /// again.
+    /// Whether calls should try every other destination first. Without qualify, a failed destination is tried again
+    /// after a cooldown, since its recovery would otherwise go unnoticed.
     pub(crate) fn is_destination_avoided(&self, site: &Site, trunk: &TenantKey<TrunkName>, destination: &str) -> bool {
         let row = self.state.trunks.get(trunk);
         let known = row.and_then(|row| row.destinations.get(destination));
@@ -102,8 +100,7 @@ impl Engine {
         }
     }
 
-    /// Takes a trunk out of use for calls that go out, or back into use. Calls that come in over it are
-    /// taken as before, and nobody is cut off.
+    /// Enables or disables a trunk for outbound calls. Inbound calls and calls in progress are unaffected.
     pub(crate) fn set_trunk_enabled(&mut self, trunk: &TenantKey<TrunkName>, on: bool) -> Result<(), Rejection> {
         let site = self.site(&trunk.0);
         if !site.is_some_and(|site| site.trunks.contains_key(&trunk.1)) {
@@ -121,7 +118,7 @@ impl Engine {
         self.state.trunks.get_or_insert_with(trunk, new)
     }
 
-    /// Forgets destinations that have left the site, and results of checks that are no longer made.
+    /// Drops the state of removed destinations, and probe results if qualify was disabled.
     pub(crate) fn reconcile_destinations(&mut self, site: &Site) {
         let stays = |trunk: &TrunkName, destination: &str, known: &Destination| {
             let spec = site.trunks.get(trunk);
@@ -140,8 +137,7 @@ impl Engine {
         }
     }
 
-    /// True when a carrier that knows us by our registration does not have it: calls out are tried
-    /// over other trunks first.
+    /// Whether a trunk that needs a registration has lost it. Outbound calls then try other trunks first.
     fn is_unregistered(&self, trunk: &TenantKey<TrunkName>) -> bool {
         let spec = self.trunk_spec(trunk);
         let row = self.state.trunks.get(trunk);

@@ -1,4 +1,4 @@
-//! SIP trunks: the rules that `apply` runs.
+//! SIP trunk state transitions.
 
 pub(crate) mod channels;
 mod destinations;

@@ -1,8 +1,7 @@
-//! Carriers at which we register: which service address a registration names, how it stands, and
-//! what that means for calls.
+//! Outbound registration with carriers: the registered service address, its status, and the effect on calls.
 //!
-//! The node that holds the address keeps the registration. When that node dies, the address moves,
-//! and its next holder goes on; the carrier sees the same address all the time.
+//! The node that holds the address maintains the registration. If it fails, the address's next holder continues, so the
+//! carrier always sees the same address.
 
 use strowger_model::command::{RegistrarReport, Rejection, Reply};
 use strowger_model::ids::TrunkName;
@@ -57,7 +56,7 @@ impl Engine {
         self.event("trunk.unregistered", trunk, [("reason", reason.into())]);
     }
 
-    /// Forgets registrations and passwords of accounts that leave with a change of the site.
+    /// Deletes the registrations and passwords of trunk accounts that a site change removes or replaces.
     pub(crate) fn reconcile_trunk_accounts(&mut self, before: Option<&Site>, site: &Site, leaving: RemovalMode) {
         let before = before.into_iter().flat_map(|before| &before.trunks);
         for (name, old) in before {
@@ -73,7 +72,8 @@ impl Engine {
                     && new.login() == account.login()
                     && new.realm == account.realm
             });
-            // The password in force is another account's. That of a version that returns comes with the command.
+            // The current password belongs to a different account. A restored version's password comes with the
+            // command.
             let is_void = match leaving {
                 RemovalMode::Forgotten => new.is_none(),
                 RemovalMode::Kept => new.is_some() && !is_same,

@@ -1,8 +1,8 @@
-//! Mailboxes: which calls go there, what is kept, and what becomes of it.
+//! Mailboxes: quotas, message storage and the message lifecycle.
 //!
-//! Invariants: a message that is kept has the row of its sound, and both go together; no mailbox and no caller
-//! can fill the disks; a caller finds the mailbox of an extension where the extension itself leads nowhere,
-//! unless somebody has passed the caller on and gets the call back.
+//! Invariants: a stored message has a recording row, and both are deleted together; no mailbox or caller can fill the
+//! disks; a caller reaches an extension's mailbox when the extension is unavailable, unless the call was transferred
+//! and is recalled.
 
 use strowger_model::acd::callback::CallbackRow;
 use strowger_model::call::Caller;
@@ -38,12 +38,12 @@ impl Engine {
         }
     }
 
-    /// The same, even before screening.
+    /// A recorded message, even if its silence check is pending.
     pub(crate) fn recorded_voicemail(&self, id: RecordingId) -> Option<&VoicemailRow> {
         self.voicemail_or_greeting(id).filter(|row| row.is_recorded_message())
     }
 
-    /// The message that a caller has left in this call, in a mailbox or in a flow. Flows note the id among the answers.
+    /// The message left in this call, in a mailbox or in a flow. Flows store its ID among the answers.
     pub(crate) fn voicemail_of_call(&self, cdr: &CdrRow) -> Option<RecordingId> {
         let in_visit = |visit: &MenuVisit| match &visit.script {
             Script::Mailbox(mailbox) => {
@@ -61,8 +61,8 @@ impl Engine {
         cdr.menus.iter().rev().find_map(in_visit)
     }
 
-    /// How much of a mailbox the rows that count take, or of all mailboxes together if that is more, in percent. A
-    /// caller who still speaks may take all the time there is.
+    /// Usage by the matching rows in percent: of the mailbox's quota or the global ones, whichever is highest. A
+    /// message still being recorded counts at its maximum length.
     fn fullness(&self, key: &TenantKey<MailboxName>, counts: impl Fn(&VoicemailRow) -> bool) -> u64 {
         let count = |rows: usize| u64::try_from(rows).unwrap_or(u64::MAX);
         let all = || self.state.messages.values().filter(|row| counts(row));
@@ -75,8 +75,8 @@ impl Engine {
         percent.into_iter().max().unwrap_or(0)
     }
 
-    /// True while there is room in a mailbox for another message of this caller. One extension gets a part of
-    /// the room, so that it cannot keep out all others.
+    /// Whether a mailbox has capacity for another message from this caller. One extension may use only a share, so that
+    /// it cannot lock out other callers.
     fn takes_messages(&self, key: &TenantKey<MailboxName>, from: &Caller) -> bool {
         let own = self.personal_extension(&key.0, from);
         let is_own = |row: &VoicemailRow| row.tenant == key.0 && row.from.extension == own;
@@ -84,8 +84,7 @@ impl Engine {
         has_part && self.fullness(key, |_| true) < 100
     }
 
-    /// The same for a message that the caller of this call is about to leave. Callers who have proved nothing
-    /// get a part of the room, too.
+    /// Whether this call's caller may leave a message. Unauthenticated callers are also limited to a share.
     pub(crate) fn accepts_voicemail_from(&self, id: CallId, mailbox: &MailboxName) -> bool {
         self.can_store_audio()
             && self.state.calls.get(&id).is_some_and(|call| {
@@ -107,7 +106,7 @@ impl Engine {
         own.map(|row| MailboxAudio::Spoken(row.id)).or_else(of_site)
     }
 
-    /// Somebody has finished speaking. False if there is too little to be kept.
+    /// Finalises a recording. Returns false if it is too short to keep.
     pub(crate) fn finish_voicemail(&mut self, key: &VoicemailKey) -> bool {
         let now = self.state.meta.now;
         let row = self.state.messages.get(key).filter(|row| row.ended_at.is_none());
@@ -135,7 +134,7 @@ impl Engine {
         true
     }
 
-    /// Puts into a mailbox what a caller has said in a flow. False if it takes no messages.
+    /// Stores a message recorded in a flow. Returns false if the mailbox is missing or full.
     pub(crate) fn store_voicemail(&mut self, row: VoicemailRow) -> bool {
         let mailbox = (row.tenant.clone(), row.mailbox.clone());
         if self.mailbox_spec(&mailbox).is_none() || !self.takes_messages(&mailbox, &row.from) {
@@ -145,14 +144,14 @@ impl Engine {
         self.state.batch.recordings.push(row.recording());
         self.state.messages.insert(row.clone());
         self.message_came(&row);
-        // The caller may go on in the call, and is not called back before its end.
+        // The call may continue, and the caller must not be called back before it ends.
         if self.state.callbacks.contains_key(&row.call) {
             self.back_off_callback(row.call);
         }
         true
     }
 
-    /// There is a new message: tells programs, and the agents of a queue, unless it has to be screened first.
+    /// Emits the event for a new message and offers it to its queue's agents, unless its silence check is pending.
     pub(super) fn message_came(&mut self, row: &VoicemailRow) {
         if row.is_unscreened {
             let due = self.state.meta.now.plus(limits::MESSAGE_SAVED_MS);
@@ -167,7 +166,7 @@ impl Engine {
         self.offer_message(row);
     }
 
-    /// A mailbox has a new greeting: the old one goes.
+    /// Deletes the greeting that a new one replaces.
     pub(crate) fn replace_greeting(&mut self, greeting: &VoicemailKey) {
         let mailbox = (greeting.0.clone(), greeting.1.clone());
         let kind = self.state.messages.get(greeting).map(|row| row.greeting);
@@ -177,7 +176,7 @@ impl Engine {
         old.iter().for_each(|key| self.delete_voicemail(key));
     }
 
-    /// Deletes a message or greeting. Without its row nobody can hear the sound any more.
+    /// Deletes a message or greeting. Without its row, the audio can no longer be played.
     pub(crate) fn delete_voicemail(&mut self, key: &VoicemailKey) {
         if let Some(row) = self.state.messages.remove(key) {
             self.state.batch.unrecorded.push(row.id);
@@ -185,8 +184,8 @@ impl Engine {
         }
     }
 
-    /// Offers a message in the mailbox of a queue to its agents, like a callback that its caller has asked
-    /// for. If the caller cannot be called, they only hear it.
+    /// Offers a message in a queue's mailbox to its agents as a callback. If the caller cannot be dialled, the agent
+    /// only listens to it.
     fn offer_message(&mut self, message: &VoicemailRow) {
         let tenant = &message.tenant;
         let spec = self.mailbox_spec(&(tenant.clone(), message.mailbox.clone()));
@@ -195,15 +194,15 @@ impl Engine {
         };
         let spec = self.queue_spec(&(tenant.clone(), queue.clone()));
         let rule = spec.and_then(|spec| spec.treatment.callback.as_ref());
-        // The customer may be being called back for this very message, which came from another queue.
+        // A callback for this message may already be in progress if it was forwarded from another queue.
         let is_known = self.state.callbacks.contains_key(&message.call);
-        // Strangers do not keep others from being called back.
+        // Guests may use only half of the capacity, so that they cannot crowd out other callers.
         let most = if message.from.is_authenticated() { limits::CALLBACKS } else { limits::CALLBACKS / 2 };
         if rule.is_none() || is_known || self.state.callbacks.len() >= most {
             return;
         }
         if let Some(stands) = self.callback_of_caller(tenant, &queue, &message.from) {
-            // One call is enough.
+            // One callback per caller is enough.
             if let Some(row) = self.state.callbacks.get_mut(&stands) {
                 row.message.get_or_insert(message.id);
                 row.has_talked = false;
@@ -233,11 +232,11 @@ impl Engine {
         self.index_callback(message.call);
     }
 
-    /// A message is gone: its caller is not called back for it any more, unless that is under way.
+    /// Cancels the callback for a removed message, unless it is in progress.
     fn forget_message(&mut self, message: &VoicemailRow) {
         let queue = QueueName::from(message.mailbox.as_str());
         let callback = self.callback_of_caller(&message.tenant, &queue, &message.from);
-        // Somebody whose number is hidden or only claimed has one for each message.
+        // A caller with a withheld or unverified number has one callback per message.
         let callback = callback.unwrap_or(message.call);
         let callback = self.state.callbacks.get(&callback);
         let callback = callback.filter(|row| row.message == Some(message.id));
@@ -247,18 +246,18 @@ impl Engine {
         let (id, next) = (row.id, self.unheard_voicemail(row));
         if id == message.call {
             self.drop_callback(id);
-            // The caller has left another one.
+            // The caller may have left another message.
             let next = next.and_then(|next| self.voicemail(next).cloned());
             if let Some(next) = next {
                 self.offer_message(&next);
             }
         } else if let Some(row) = self.state.callbacks.get_mut(&id) {
-            // The caller had asked for a callback before.
+            // The callback was requested independently of this message.
             row.message = next;
         }
     }
 
-    /// Somebody has heard a message. One whose sound is lost cannot be heard, and stays new.
+    /// Marks a message as heard. A message whose audio is lost stays new.
     pub(crate) fn mark_voicemail_heard(&mut self, key: &VoicemailKey) {
         let now = self.state.meta.now;
         let is_new = |row: &VoicemailRow| row.heard_at.is_none() && !row.is_lost;
@@ -269,7 +268,7 @@ impl Engine {
         }
     }
 
-    /// The same, if this recording is a message.
+    /// Marks a recording as heard, if it is a voicemail message.
     pub(crate) fn mark_recording_heard(&mut self, id: RecordingId) {
         let key = self.voicemail(id).map(VoicemailRow::key);
         if let Some(key) = key {
@@ -277,7 +276,7 @@ impl Engine {
         }
     }
 
-    /// No node of the exchange has the sound of a message or greeting any more.
+    /// Marks a message or greeting whose audio no node has any more.
     pub(crate) fn mark_voicemail_lost(&mut self, id: RecordingId) {
         let key = self.voicemail_or_greeting(id).map(VoicemailRow::key);
         if let Some(row) = key.and_then(|key| self.state.messages.get_mut(&key)) {
@@ -292,7 +291,7 @@ impl Engine {
         }
     }
 
-    /// Changes a message that somebody has named, or deletes a greeting.
+    /// Changes a message by ID, or deletes a greeting.
     pub(crate) fn change_voicemail_by_id(
         &mut self,
         tenant: &TenantId,
@@ -353,7 +352,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Takes the voicemail of removed mailboxes out of use: another person may get that extension.
+    /// Retires the voicemail of removed mailboxes, since the extension may be reassigned.
     pub(crate) fn reconcile_mailboxes(&mut self, site: &Site, removal: Removal) {
         let orphaned: Vec<VoicemailKey> = self.orphaned_voicemails(site).map(VoicemailRow::key).collect();
         for key in orphaned {
@@ -365,7 +364,7 @@ impl Engine {
         }
     }
 
-    /// Restores the voicemail of mailboxes that return with a rollback to `version`.
+    /// Restores the voicemail of mailboxes that a rollback to `version` brings back.
     pub(crate) fn restore_voicemails(&mut self, site: &Site, version: u64) {
         let tenures = self.tenures(&site.tenant);
         let returns = |row: &VoicemailRow| {

@@ -1,4 +1,4 @@
-//! Voicemail: the rules that `apply` runs.
+//! Voicemail state transitions.
 
 mod mailbox;
 mod screening;

@@ -1,5 +1,5 @@
-//! Silence is no message. A new voicemail causes no MWI, event, e-mail or callback until the node that recorded it has
-//! checked it for speech. Without a verdict, it is delivered at its deadline.
+//! Discards silent messages. A new voicemail causes no MWI, event, e-mail or callback until the node that recorded it
+//! has checked it for speech. Without a result, it is delivered at its deadline.
 
 use strowger_model::command::Reply;
 use strowger_model::crm::interaction::Channel;
@@ -12,7 +12,7 @@ use strowger_model::voicemail::mailbox::VoicemailRow;
 
 use crate::Engine;
 
-/// A customer's contacts that begin in the same millisecond.
+/// Maximum interactions scanned among those of a customer that began in the same millisecond.
 const CONTACTS_MAX: usize = 64;
 
 impl Engine {
@@ -20,7 +20,7 @@ impl Engine {
         self.state.messages.values().find(|row| row.id == id && row.is_unscreened)
     }
 
-    /// Applies a verdict that arrives after the caller has left the box.
+    /// Applies a silence check result that arrives after the caller has left voicemail.
     pub(crate) fn voicemail_screened(&mut self, rows: &mut dyn Rows, id: RecordingId, is_silent: bool) -> Reply {
         if is_silent && let Some(call) = self.unscreened_voicemail(id).map(|row| row.call) {
             self.unlink_voicemail(rows, call, id);
@@ -29,7 +29,7 @@ impl Engine {
         Reply::Done
     }
 
-    /// Delivers or discards a message. Once it is delivered, no verdict changes it.
+    /// Delivers or discards a message. Once it is delivered, later results are ignored.
     pub(crate) fn finish_screening(&mut self, id: RecordingId, is_silent: bool) {
         let Some(mut row) = self.unscreened_voicemail(id).cloned() else {
             return;
@@ -45,7 +45,7 @@ impl Engine {
         if row.removal.is_none() {
             self.message_came(&row);
         }
-        // A caller who went on to the operator is not called back during that call.
+        // A caller who zeroed out to the operator is not called back during that call.
         let call = self.state.calls.get(&row.call);
         let goes_on = call.is_some_and(|call| !call.is_over() && call.mailbox().is_none());
         let callback = self.state.callbacks.get(&row.call);
@@ -54,7 +54,7 @@ impl Engine {
         }
     }
 
-    /// The customer's timeline was written at the hangup, and already names the message.
+    /// Removes a discarded message from the customer's timeline, which was written at hangup.
     fn unlink_voicemail(&mut self, rows: &mut dyn Rows, call: CallId, id: RecordingId) {
         let cdr = self.ended_call_cdr(rows, call);
         let prefix = cdr.and_then(|cdr| Some(keys::contacts_at(&cdr.tenant, cdr.customer.as_ref()?, cdr.started_at)));

@@ -1,9 +1,8 @@
-//! How much is tried: a part in the everyday run, which is not optimised, and all of it in
-//! `make test-long`, which is.
+//! Property test case counts: few in debug builds, and more in the optimised `make test-long` run.
 
 use proptest::test_runner::Config;
 
-/// So many random cases of a property in the everyday run, and twenty times as many in the long one.
+/// Runs `base` cases in a debug build, and twenty times as many in an optimised one.
 pub fn cases(everyday: u32) -> Config {
     let times = if cfg!(debug_assertions) { 1 } else { 20 };
     Config::with_cases(everyday * times)

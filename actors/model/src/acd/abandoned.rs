@@ -1,4 +1,4 @@
-//! Callers who gave up in a queue, and with whom nobody has talked since.
+//! Callers who abandoned a queue and have not been reached since.
 
 use std::fmt::Display;
 
@@ -8,32 +8,32 @@ use crate::call::Caller;
 use crate::ids::{CallId, ClientName, CustomerId, QueueName, TenantId};
 use crate::time::TimeMs;
 
-/// Digits at the end of two numbers that must be alike if one has a prefix that the other lacks.
+/// The minimum common suffix of two numbers that differ only by a prefix.
 const DIGITS_ALIKE_MIN: usize = 7;
 
-/// A caller who gave up once or several times. There is one row for each customer and client company.
+/// A caller with one or more abandoned calls. There is one row per customer and client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "UnreachedRow")]
 pub struct AbandonedCallerRow {
-    /// The first call in which the caller gave up. Its id names the row.
+    /// The first abandoned call, whose id is the row's key.
     pub id: CallId,
     pub tenant: TenantId,
-    /// The queue in which the caller gave up last.
+    /// The queue of the latest abandoned call.
     pub queue: QueueName,
-    /// The caller, as known in the last of these calls.
+    /// The caller ID of the latest abandoned call.
     pub from: Caller,
-    /// The number that the caller had dialled. It is shown when the exchange calls back.
+    /// The dialled number, which is presented as the caller ID of a callback.
     pub to: String,
     pub customer: Option<CustomerId>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,
-    /// How often the caller gave up.
+    /// The number of abandoned calls.
     pub times: u32,
-    /// How long the caller waited in all these calls together, ms.
+    /// The total wait across those calls.
     pub waited_ms: u64,
-    /// When the caller gave up first.
+    /// The time of the first abandonment.
     pub since: TimeMs,
-    /// When the caller gave up last.
+    /// The time of the latest abandonment.
     pub last_at: TimeMs,
     /// The latest abandoned call of a repeat caller.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -41,8 +41,8 @@ pub struct AbandonedCallerRow {
 }
 
 impl AbandonedCallerRow {
-    /// True if a talk in a call of this client company and queue reaches the caller. Calls that the house
-    /// begins belong to no client company, and reach the caller for each.
+    /// True if a connected call of this client and queue resolves the row. Calls that we originate have no client, and
+    /// resolve the rows of every client.
     pub fn is_resolved_by(&self, client: Option<&ClientName>, queue: Option<&QueueName>) -> bool {
         client.is_none() || self.client.as_ref() == client || Some(&self.queue) == queue
     }
@@ -57,7 +57,7 @@ impl AbandonedCallerRow {
             // A name, such as an agent's, matches no E.164 number, so none needs formatting.
             return is_same_number(&self.from.number, number);
         }
-        // Each call that ends is compared with all rows: most of them differ in the last digits.
+        // Every ended call is compared with all rows, so check the last digits first: most differ there.
         may_be_same(&self.from.number, number)
             && (are_same(&self.from.number, number)
                 || self.from.e164.is_some_and(|own| are_same(&own.to_string(), number)))
@@ -68,12 +68,12 @@ impl AbandonedCallerRow {
     }
 }
 
-/// True if two texts mean one number, however each of them was dialled.
+/// True if two dial strings denote the same number, in any format.
 pub fn is_same_number(one: &str, other: &str) -> bool {
     may_be_same(one, other) && are_same(one, other)
 }
 
-/// False if the last digits show that two texts are not one number.
+/// A cheap prefilter: false if the last digits differ.
 fn may_be_same(one: &str, other: &str) -> bool {
     let [one, other] = [one, other].map(|number| {
         let digits = number.bytes().rev().filter(u8::is_ascii_digit);
@@ -82,8 +82,8 @@ fn may_be_same(one: &str, other: &str) -> bool {
     one.zip(other).all(|(one, other)| one == other)
 }
 
-/// True if two texts mean one number, as far as that shows without the rules of a country: `+861062345678`
-/// is also dialled as `01062345678`, or as `901062345678` behind the digit for a line.
+/// Compares two numbers without a national numbering plan: `+861062345678` matches `01062345678`, and `901062345678`
+/// with an outside line access code.
 fn are_same(one: &str, other: &str) -> bool {
     if one == other {
         return !one.is_empty();
@@ -96,9 +96,9 @@ fn are_same(one: &str, other: &str) -> bool {
     }
 }
 
-/// True if `dialled` leads to the number with the digits `complete`, which begin with the country code.
+/// True if `dialled` reaches `e164`, which is given without the `+`.
 fn is_dialled(complete: &str, dialled: &str) -> bool {
-    // Inside the country, a 0 stands for its code of one to three digits.
+    // In national format, a 0 replaces the country code of one to three digits.
     let national = (1..=3).filter_map(|country| complete.get(country..));
     let mut national = national.filter(|digits| digits.len() >= DIGITS_ALIKE_MIN);
     ends_with(complete, dialled)

@@ -1,7 +1,6 @@
-//! Agents: signed in or out, paused, at a call, in wrap-up.
+//! Agent state: signed in or out, paused, on a call or in wrap-up.
 //!
-//! The state shown is worked out from the row and the agent's phone; `shown` only remembers the one
-//! that was reported last.
+//! The state is derived from the row and the agent's phone. The row caches only the last reported state.
 
 use std::collections::BTreeMap;
 
@@ -15,15 +14,15 @@ use crate::ids::{AgentId, CallId, Extension, QueueName, TenantId};
 use crate::site::AgentSpec;
 use crate::time::TimeMs;
 
-/// How the reason of a pause for missed offers begins; a number follows.
+/// The prefix of the pause reason after missed offers. A count follows.
 pub const MISSED: &str = "missed ";
 
-/// The part of an agent in a call from a queue.
+/// An agent's involvement in a queue call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Activity")]
 pub enum AgentActivity {
     Idle,
-    /// A call rings at the agent's phone.
+    /// A call is ringing on the agent's phone.
     Offered(CallId),
     Talking(CallId),
     /// After-call work until this time.
@@ -43,66 +42,65 @@ pub struct AgentRow {
     pub tenant: TenantId,
     /// The id in the site file.
     pub id: AgentId,
-    /// Extension of the agent's station: the site's, unless signed in elsewhere.
+    /// The agent's station: the configured extension, unless signed in elsewhere.
     pub extension: Option<Extension>,
     pub signed_in: bool,
-    /// Reason of the pause.
+    /// The pause reason.
     pub paused: Option<String>,
     #[default(AgentActivity::Idle)]
     pub activity: AgentActivity,
-    /// Until then the agent gets no offers, because the phone failed.
+    /// The agent gets no offers until then, because the phone was unreachable.
     pub unreachable_until: Option<TimeMs>,
-    /// Idle since then, for the strategy's order.
+    /// The start of the idle time, by which strategies rank agents.
     pub idle_since: TimeMs,
-    /// When the state shown last changed.
+    /// When the reported state last changed.
     pub since: TimeMs,
-    /// The state shown last, to notice a change.
+    /// The last reported state, for change detection.
     #[default(AgentState::SignedOut)]
     pub shown: AgentState,
-    /// Up to here the agent's time is counted in the figures.
+    /// The agent's time is included in the statistics up to here.
     pub counted_to: TimeMs,
-    /// The queue of the call offered last: ringing and wrap-up are counted for it too.
+    /// The queue of the last offer, to which ring and wrap-up time are also attributed.
     pub serving: Option<QueueName>,
     /// Calls answered since sign-in.
     pub calls: u64,
-    /// Talk time with callers of queues since sign-in, ms.
+    /// Talk time on queue calls since sign-in.
     pub talk_ms: u64,
-    /// Offers missed in a row.
+    /// Consecutive missed offers.
     pub missed: u32,
-    /// Number of the last offer; rises over all agents. 0 = none yet.
+    /// The sequence number of the last offer, across all agents; 0 if none.
     pub last_offer: u64,
-    /// When the pause under way counts as too long.
+    /// When the current pause becomes overdue.
     pub pause_until: Option<TimeMs>,
     pub overdue: bool,
-    /// The pause under way counts as work.
+    /// The current pause counts as productive time.
     pub productive: bool,
-    /// When the agent came to work: sign-in. `None` while signed out; an agent who signs
-    /// out in a call is at work until it ends.
+    /// The sign-in time; `None` while signed out. Signing out during a call takes effect when the call ends.
     pub at_work_since: Option<TimeMs>,
-    /// Time at work before that, ms.
+    /// The total signed-in time before that.
     pub at_work_ms: u64,
-    /// Time in each state before the one shown, ms, by [`AgentState::slot`]. The time
-    /// signed out is not counted.
+    /// Accumulated ms per state, indexed by [`AgentState::slot`]. Excludes the current interval and signed-out time.
     pub times: [u64; AgentState::ALL.len()],
-    /// Of the time paused, ms for reasons that are no work.
+    /// Time paused for unproductive reasons.
     pub unproductive_ms: u64,
-    /// A supervisor has signed the agent in at another extension than the site's. Somebody else may sit
-    /// there, so that phone is not asked to answer by itself.
+    /// A supervisor signed the agent in at an extension other than the configured one. Another person may be at that
+    /// phone, so auto-answer is not requested.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub seated_by_other: bool,
-    /// The phone answered the last predictive call at once, so the agent can take surplus calls.
+    /// The phone answered the last predictive call immediately, so the agent can take surplus calls.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub answers_promptly: bool,
     /// The phone on which the agent has entered the PIN, until sign-out.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub hot_desk: Option<Extension>,
-    /// The last talk, messages and a call for help, for the agent's screen.
+    /// The agent desktop's state: last call, messages and help request.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub workplace: DesktopSession,
-    /// The reason under which the current pause is counted. Unlike `paused`, it lasts until then.
+    /// The reason under which the current pause is counted. Unlike `paused`, it is retained until the time has been
+    /// counted.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub counted_pause: Option<String>,
-    /// The queues that the agent is lent to, and until when.
+    /// The agent's temporary assignments, with the expiry of each.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub loans: BTreeMap<QueueName, TimeMs>,
     /// Per-queue state, until sign-out.
@@ -114,14 +112,14 @@ pub struct AgentRow {
     pub inbox: Inbox,
 }
 
-/// The state shown.
+/// An agent's reported state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum AgentState {
     SignedOut,
     Ready,
     Offered,
     Talking,
-    /// Talking, and the far end or the agent holds.
+    /// On a call that either party has put on hold.
     Held,
     WrapUp,
     Paused,
@@ -130,7 +128,7 @@ pub enum AgentState {
 }
 
 impl AgentState {
-    /// Every state, in the order lists show them.
+    /// Every state, in display order.
     pub const ALL: [Self; 8] = [
         Self::Ready,
         Self::Offered,
@@ -142,7 +140,7 @@ impl AgentState {
         Self::SignedOut,
     ];
 
-    /// Place of the state's time in [`AgentRow::times`].
+    /// The state's index in [`AgentRow::times`].
     pub fn slot(self) -> usize {
         Self::ALL.iter().position(|one| *one == self).unwrap_or(0)
     }
@@ -174,14 +172,13 @@ impl AgentRow {
         Self { tenant, id, idle_since: now, since: now, counted_to: now, ..Self::default() }
     }
 
-    /// The agent's configured queues, then those of loans.
+    /// The agent's configured queues, then the temporarily assigned ones.
     pub fn queues<'a>(&'a self, spec: Option<&'a AgentSpec>) -> impl Iterator<Item = &'a QueueName> {
         let lent = self.loans.keys().filter(move |queue| spec.is_some_and(|spec| !spec.queues.contains(*queue)));
         spec.into_iter().flat_map(|spec| &spec.queues).chain(lent)
     }
 
-    /// Closes the stretch of the state shown so far: its time is counted and the next
-    /// stretch begins.
+    /// Adds the time since the last change to the reported state's total, and starts a new interval.
     pub fn close_interval(&mut self, now: TimeMs) {
         let length = now.since(self.since);
         self.since = now;
@@ -196,7 +193,7 @@ impl AgentRow {
         }
     }
 
-    /// Leaves the time from `from` to `to` out of the state shown and of the time at work.
+    /// Excludes `from..to` from the state totals and the signed-in time.
     pub fn exclude_interval(&mut self, from: TimeMs, to: TimeMs) {
         self.close_interval(from);
         (self.since, self.counted_to) = (to, to);
@@ -206,7 +203,7 @@ impl AgentRow {
         }
     }
 
-    /// Shows this state from now on, and notes when work begins or ends.
+    /// Sets the reported state, and tracks the signed-in time.
     pub fn transition_to(&mut self, state: AgentState, now: TimeMs) {
         self.shown = state;
         match (state, self.at_work_since) {
@@ -219,13 +216,13 @@ impl AgentRow {
         }
     }
 
-    /// Why the agent will be paused as soon as the offer, the call or wrap-up under way is over.
+    /// The reason of a pending pause, which starts after the current offer, call or wrap-up.
     pub fn next_pause(&self) -> Option<&str> {
         let reason = self.paused.as_deref();
         reason.filter(|_| self.activity != AgentActivity::Idle || self.is_shown_busy())
     }
 
-    /// True while wrap-up goes on only because the agent has to choose an outcome first, or will.
+    /// True in wrap-up while a required outcome is missing.
     pub fn awaits_outcome(&self) -> bool {
         let last = self.workplace.last.as_ref();
         matches!(self.activity, AgentActivity::WrapUp(_)) && last.is_some_and(|last| last.awaits_outcome)
@@ -244,7 +241,7 @@ impl AgentRow {
         reason.is_some_and(|reason| reason.starts_with(MISSED))
     }
 
-    /// Time in each state up to `now`, ms, by [`AgentState::slot`].
+    /// The ms per state up to `now`, indexed by [`AgentState::slot`].
     pub fn times_at(&self, now: TimeMs) -> [u64; AgentState::ALL.len()] {
         let mut times = self.times;
         if self.shown != AgentState::SignedOut
@@ -255,12 +252,12 @@ impl AgentRow {
         times
     }
 
-    /// Time at work up to `now`, ms: the sum of [`AgentRow::times_at`].
+    /// The signed-in time up to `now`: the sum of [`AgentRow::times_at`].
     pub fn work_ms_at(&self, now: TimeMs) -> u64 {
         self.at_work_ms + self.at_work_since.map_or(0, |since| now.since(since))
     }
 
-    /// The state to show. A conversation that calls may not interrupt counts like a call.
+    /// The state to report. A conversation that blocks calls counts as a call.
     pub fn state(&self, phone: PhoneState) -> AgentState {
         match self.voice_state(phone) {
             AgentState::Ready | AgentState::NoPhone if self.inbox.blocks_calls() => AgentState::Talking,
@@ -268,7 +265,7 @@ impl AgentRow {
         }
     }
 
-    /// The state by phone and call alone.
+    /// The state from calls alone, ignoring digital channels.
     pub fn voice_state(&self, phone: PhoneState) -> AgentState {
         match &self.activity {
             AgentActivity::Offered(_) => AgentState::Offered,
@@ -276,8 +273,8 @@ impl AgentRow {
             AgentActivity::Talking(_) => AgentState::Talking,
             _ if !self.signed_in => AgentState::SignedOut,
             AgentActivity::WrapUp(_) => AgentState::WrapUp,
-            // A pause begins after a call of the agent's own. A call made during a pause does not interrupt
-            // it, and the call to the code for a pause does not put it off.
+            // A pause requested during a non-ACD call starts when that call ends. A call during a pause does not
+            // interrupt it, and dialling the pause feature code does not delay it.
             AgentActivity::Idle if self.paused.is_some() => match phone {
                 PhoneState::Busy if self.is_shown_busy() => AgentState::Talking,
                 PhoneState::Busy | PhoneState::Unreachable | PhoneState::Free | PhoneState::Held => AgentState::Paused,
@@ -298,11 +295,11 @@ impl AgentRow {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PhoneState {
-    /// Nothing registered and no fixed contact.
+    /// No registration and no static contact.
     Unreachable,
-    /// In a call of its own.
+    /// On a non-ACD call.
     Busy,
-    /// In the agent's call, and held.
+    /// On the agent's ACD call, which is on hold.
     Held,
     Free,
 }

@@ -1,7 +1,7 @@
-//! The order in which waiting callers are served and free agents are asked.
+//! The order in which waiting callers are served and ready agents get offers.
 //!
-//! Invariants: both orders are total. A caller past the ageing ceiling goes before all callers who
-//! are not. Among callers past it, the one who came first goes first.
+//! Invariants: both orders are total. Callers past the ageing ceiling precede all others, and are served in arrival
+//! order.
 
 use std::cmp::Reverse;
 
@@ -11,30 +11,30 @@ use crate::time::TimeMs;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PriorityFactors {
-    /// Place by arrival: lower came earlier.
+    /// The arrival order; lower is earlier.
     pub order: u64,
     /// When the wait began.
     pub entered_at: TimeMs,
-    /// Weight of the queue and of the caller together.
+    /// The queue's weight plus the caller's priority.
     pub weight: i64,
-    /// Score gained with each second.
+    /// The score gained per second of waiting.
     pub slope: u32,
-    /// The ageing ceiling: after this wait, nobody who came later goes first, ms.
+    /// The ageing ceiling: after this wait, no later arrival can overtake the caller.
     pub age_max_ms: u64,
 }
 
-/// A caller's turn at one time: the greatest is served first.
+/// A caller's precedence at a given time. The greatest is served first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Precedence {
     /// Past the ageing ceiling.
     pub aged: bool,
-    /// Thousandths of score; zero once aged.
+    /// The score in thousandths; zero once aged.
     pub score: i64,
     earlier: Reverse<u64>,
 }
 
 impl PriorityFactors {
-    /// Thousandths of score at `now`.
+    /// The score at `now`, in thousandths.
     pub fn score(&self, now: TimeMs) -> i64 {
         let waited = i64::try_from(now.since(self.entered_at)).unwrap_or(i64::MAX);
         self.weight.saturating_mul(1_000).saturating_add(waited.saturating_mul(i64::from(self.slope)))
@@ -44,16 +44,14 @@ impl PriorityFactors {
         now.since(self.entered_at) >= self.age_max_ms
     }
 
-    /// The turn at `now`.
     pub fn precedence(&self, now: TimeMs) -> Precedence {
         let aged = self.is_aged(now);
         Precedence { aged, score: if aged { 0 } else { self.score(now) }, earlier: Reverse(self.order) }
     }
 
-    /// Orders callers with the same slope who are not aged, lowest first. The time does not change
-    /// this order.
+    /// A time-independent sort key for non-aged callers with equal slope. The lowest is served first.
     pub fn rank(&self) -> Reverse<i64> {
-        // The score at the beginning of time, as if waiting had begun at `entered_at`.
+        // The score extrapolated back to time zero.
         let entered = i64::try_from(self.entered_at.0).unwrap_or(i64::MAX);
         let begun = entered.saturating_mul(i64::from(self.slope));
         Reverse(self.weight.saturating_mul(1_000).saturating_sub(begun))
@@ -63,17 +61,17 @@ impl PriorityFactors {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AgentRankFactors {
     pub idle_since: TimeMs,
-    /// Number of the last offer; 0 = none yet.
+    /// The sequence number of the last offer; 0 if none.
     pub last_offer: u64,
     /// Calls since sign-in.
     pub calls: u64,
     /// Talk time since sign-in, ms.
     pub talk_ms: u64,
-    /// Place in the site file.
+    /// The position in the site file.
     pub place: u32,
 }
 
-/// An agent's turn in a queue, by penalty and then by strategy: the lowest is asked first; equal ones by id.
+/// An agent's rank in a queue, by penalty and then by strategy. The lowest gets the first offer; ties break by id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct AgentRank(pub u32, pub u64, pub u64);
 
@@ -96,13 +94,13 @@ pub fn agent_rank(strategy: Strategy, agent: &AgentId, factors: &AgentRankFactor
     }
 }
 
-/// Where the strategy `random` begins for a call: with the first agent at or after this place,
-/// going round. An agent's place is drawn anew each time the agent becomes idle.
+/// The starting rank of the `random` strategy for a call: the first agent at or after it is chosen, wrapping around. An
+/// agent gets a new random rank on becoming idle.
 pub fn random_start(index: u64, call: u64) -> AgentRank {
     AgentRank(0, draw(index, &call.to_be_bytes()), 0)
 }
 
-/// A number drawn from the log: every node draws the same.
+/// A pseudorandom number derived from replicated data, so that it is equal on every node.
 fn draw(seed: u64, about: &[u8]) -> u64 {
     let mut hasher = blake3::Hasher::new();
     hasher.update(&seed.to_be_bytes());
@@ -154,7 +152,7 @@ mod tests {
             talk_ms,
             place,
         };
-        // Each agent is the best in one thing: idleness, offers, calls, talk, place.
+        // Each agent is best by one factor: idle time, last offer, calls, talk time or position.
         let agents = [
             ("a", factors(1, 5, 5, 5, 5)),
             ("b", factors(2, 1, 5, 5, 5)),

@@ -1,7 +1,7 @@
-//! Callbacks: callers who have hung up and keep their place in a queue.
+//! Callbacks: callers who have hung up but keep their queue position.
 //!
-//! A callback takes part in the distribution like a caller, at the place its caller had. When
-//! an agent is free for it the customer is dialled; each attempt is a commit of its own.
+//! A callback is routed like a waiting caller. The customer is dialled when an agent is available; each attempt is a
+//! separate commit.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,24 +19,24 @@ use crate::time::TimeMs;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CallbackState {
-    /// Its turn has not come.
+    /// Queued for an agent.
     Waiting,
-    /// The customer is dialled, and this agent is kept free meanwhile.
+    /// The customer is being dialled, while this agent is reserved.
     Dialling { call: CallId, agent: AgentId },
-    /// The customer was not reached, and is not dialled again before this time.
+    /// The customer was not reached, and a retry is scheduled.
     Resting {
-        /// When it waits again.
+        /// When it rejoins the queue.
         until: TimeMs,
     },
-    /// This agent is rung, before the customer is dialled.
+    /// Ringing at this agent, before the customer is dialled.
     Offered {
-        /// The call that rings there.
+        /// The call to the agent.
         call: CallId,
         agent: AgentId,
     },
-    /// Its queue was removed, or offers no callbacks any more. It resumes if that is undone.
+    /// Its queue was removed, or no longer offers callbacks. It resumes if that is reverted.
     Suspended {
-        /// When it is given up.
+        /// When it expires.
         until: TimeMs,
     },
 }
@@ -52,7 +52,7 @@ impl CallbackState {
         }
     }
 
-    /// The attempt under way, or the call that rings at an agent.
+    /// The call in progress, to the customer or the agent.
     pub fn call(&self) -> Option<CallId> {
         match self {
             Self::Dialling { call, .. } | Self::Offered { call, .. } => Some(*call),
@@ -60,7 +60,7 @@ impl CallbackState {
         }
     }
 
-    /// The agent who is kept for it, or asked.
+    /// The agent who is reserved or ringing.
     pub fn agent(&self) -> Option<&AgentId> {
         match self {
             Self::Dialling { agent, .. } | Self::Offered { agent, .. } => Some(agent),
@@ -71,41 +71,40 @@ impl CallbackState {
 
 #[derive(Clone, Debug, SmartDefault, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallbackRow {
-    /// The call in which the caller asked for it. Its id names the callback.
+    /// The requesting call, whose id also identifies the callback.
     pub id: CallId,
     pub tenant: TenantId,
     pub queue: QueueName,
     /// The caller to be dialled.
     pub from: Caller,
-    /// The number the customer had dialled. The customer's phone shows it when it rings.
+    /// The number that the customer dialled, which is presented as the callback's caller ID.
     pub to: String,
-    /// The customer's place in the queue.
+    /// The arrival order in the queue.
     pub order: u64,
-    /// From when on the wait counts.
+    /// The start of the wait.
     pub since: TimeMs,
-    /// The customer's part of the score, beside the queue's weight and the wait.
+    /// The customer's contribution to the score, in addition to the queue weight and wait time.
     pub priority: i64,
-    /// Steps of the queue's rule that had passed when the customer hung up.
+    /// The relaxation step that the call had reached at hangup.
     pub step: usize,
     pub customer: Option<CustomerId>,
-    /// When the customer asked for it.
+    /// When the callback was requested.
     pub taken_at: TimeMs,
-    /// Attempts begun.
+    /// Attempts started.
     pub attempts: u32,
-    /// Agents who did not take it when they were rung first. The list begins anew with each
-    /// attempt.
+    /// Agents who missed the agent-first offer. Cleared with each attempt.
     pub passed_over: Vec<SkippedAgent>,
     #[default(CallbackState::Waiting)]
     pub state: CallbackState,
-    /// The message that the customer has left in the mailbox of the queue. The agent hears it first.
+    /// The voicemail that the customer left in the queue's mailbox. It is played to the agent first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub message: Option<RecordingId>,
-    /// The call in which the customer came to the queue before an agent had heard the message. The callback
-    /// rests until that is over.
+    /// The customer's new call to the queue, made before an agent heard the voicemail. The callback is deferred until
+    /// that call ends.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub came_in: Option<CallId>,
-    /// True if the customer has talked with an agent in that call. Then the agent only hears the message, and
-    /// the customer is dialled if the agent presses a key.
+    /// The customer reached an agent in that call. The voicemail is then still played, but the customer is dialled only
+    /// if the agent confirms by DTMF.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub has_talked: bool,
     /// The data of the original call.
@@ -118,12 +117,11 @@ pub struct CallbackRow {
     pub refunds: Refunds,
 }
 
-/// The owner of a callback: tenant, queue, whether the caller has proved an extension, and the
-/// number the caller calls from.
+/// The owner of a callback: tenant, queue, whether the caller is an authenticated extension, and the caller's number.
 pub type CallbackOwnerKey = (TenantId, QueueName, bool, String);
 
-/// The owner that this caller would be. `None` for a caller who cannot have a callback: one without
-/// a number, or whose number is not proved, since anybody may claim any number.
+/// The owner key of this caller. `None` if the caller has no number or is unauthenticated, since the caller ID could be
+/// spoofed.
 pub fn owner_key(tenant: &TenantId, queue: &QueueName, from: &Caller) -> Option<CallbackOwnerKey> {
     let proved = from.extension.is_some();
     let number = redial_number(from).filter(|_| proved || from.trunk.is_some())?;
@@ -136,8 +134,8 @@ impl CallbackRow {
         Self { id, tenant, queue, from, to, order: id.0, since: taken_at, taken_at, ..Self::default() }
     }
 
-    /// True while it seeks no agent. Its id may then stand for the caller who has left a message, and waits in
-    /// a queue in the same call.
+    /// True while it is not queued for an agent. Its id may then refer to a caller who left a voicemail and is waiting
+    /// in a queue on the same call.
     pub fn is_dormant(&self) -> bool {
         matches!(self.state, CallbackState::Resting { .. } | CallbackState::Suspended { .. })
     }
@@ -150,9 +148,9 @@ impl CallbackRow {
 /// Callbacks by queue and by owner. Derived from their rows.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct CallbackIndex {
-    /// Callbacks that do not rest, by place.
+    /// Queued callbacks, in arrival order.
     turns: BTreeMap<(TenantId, QueueName), BTreeSet<(u64, CallId)>>,
-    /// The same, in the order of service.
+    /// Queued callbacks, in service order.
     lines: BTreeMap<(TenantId, QueueName), WaitingLine>,
     owners: BTreeMap<CallbackOwnerKey, CallId>,
 }
@@ -198,13 +196,13 @@ impl CallbackIndex {
         self.owners.get(owner).copied()
     }
 
-    /// Callbacks of a queue that do not rest, by place.
+    /// A queue's non-dormant callbacks, in arrival order.
     pub fn queued(&self, queue: &(TenantId, QueueName)) -> impl Iterator<Item = CallId> {
         let turns = self.turns.get(queue).into_iter().flatten();
         turns.map(|(_, id)| *id)
     }
 
-    /// Callbacks of a queue that do not rest, in the order of service.
+    /// A queue's non-dormant callbacks, in service order.
     pub fn waiting_line(&self, queue: &(TenantId, QueueName)) -> Option<&WaitingLine> {
         self.lines.get(queue)
     }

@@ -1,17 +1,17 @@
-//! ACD: the methods of a call's rows that this domain uses.
+//! ACD methods of call rows.
 
 use crate::call::{CallRow, Cause, LegRole, LegRow};
 use crate::ids::{AgentId, LegId, QueueName};
 use crate::time::TimeMs;
 
 impl CallRow {
-    /// The queue whose agent was the last to pass the caller on.
+    /// The queue whose agent last transferred the caller.
     pub fn transferred_from_queue(&self) -> Option<&QueueName> {
         self.transferred_talks().rev().find_map(|talk| talk.queue.as_ref())
     }
 }
 
-/// An agent holds the caller of a queue.
+/// An agent has a queue caller on hold.
 pub struct AgentHold<'c> {
     pub leg: LegId,
     pub agent: &'c AgentId,
@@ -30,7 +30,7 @@ impl CallRow {
 }
 
 impl Cause {
-    /// The extension has as many calls in queues as it may (Q.850: service or option not available).
+    /// The extension has reached its limit of queued calls (Q.850: service or option not available).
     pub const QUEUED: Self = Self::new(403, 63);
 }
 

@@ -1,9 +1,7 @@
-//! The agents who could serve each caller, kept ready so that one event touches only the queues it
-//! concerns. For each queue and each step of its rule: the agents who may serve, those of them who
-//! are at work and who are ready, and the callers who seek one.
+//! Indexes of eligible agents and waiting callers, so that an event touches only the affected queues. Each queue has
+//! one pool per relaxation step, with its eligible, working and ready agents and its waiting callers.
 //!
-//! Everything here is derived from rows, so a restart builds the same again. Nothing is decided
-//! here: the orders are in [`crate::acd::assignment`].
+//! Everything here is derived from rows, and rebuilt on restart. The ordering rules are in [`crate::acd::assignment`].
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,21 +20,20 @@ pub type Of<K> = (TenantId, K);
 
 pub type PoolId = usize;
 
-/// The callers of one queue who have passed the same steps of its rule, and the agents
-/// who may serve them.
+/// The callers of one queue at one relaxation step, and the agents eligible to serve them.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct AgentPool {
     pub queue: Of<QueueName>,
-    /// Steps of the queue's rule passed.
+    /// The relaxation step.
     pub step: usize,
     pub strategy: Strategy,
-    /// Agents who may serve, whatever they are doing.
+    /// Eligible agents, in any state.
     pub members: BTreeSet<AgentId>,
-    /// Agents of the queues and teams concerned whose skills do not suffice.
+    /// Agents of the relevant queues and teams who lack the required skills.
     pub unfit: BTreeSet<AgentId>,
     /// Members signed in and not paused.
     pub working: BTreeSet<AgentId>,
-    /// Members who could take a call now, in the order they are asked.
+    /// Members who can take a call now, in offer order.
     pub ready: BTreeSet<(AgentRank, AgentId)>,
     /// Callers by arrival.
     arrivals: BTreeMap<u64, CallId>,
@@ -48,7 +45,7 @@ pub struct AgentPool {
 pub struct PoolPresence {
     /// Signed in and not paused.
     pub working: bool,
-    /// Everything that the agent's turn depends on; `None` if the agent could not take a call now.
+    /// The inputs of the agent's rank; `None` if the agent cannot take a call now.
     pub ready: Option<AgentRankFactors>,
     /// Per-queue logouts, pauses and penalties.
     pub overrides: QueueOverrides,
@@ -72,7 +69,7 @@ impl PoolPresence {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AgentSearch {
     Pool(PoolId),
-    /// For one agent only, for a while.
+    /// Temporarily reserved for one agent.
     Agent(Of<AgentId>),
 }
 
@@ -109,20 +106,19 @@ pub struct PoolScan {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Dispatch {
     pools: Vec<AgentPool>,
-    /// The pool of a queue's first step; the others follow it.
+    /// The pool of each queue's first step. Later steps have consecutive ids.
     of_queue: BTreeMap<Of<QueueName>, PoolId>,
-    /// For each queue, the other queues that share agents with it, and how many agents they share.
-    /// All by the pool of the queue's first step.
+    /// For each queue, the number of agents shared with each other queue. Queues are keyed by their first pool.
     rivals: BTreeMap<PoolId, BTreeMap<PoolId, u64>>,
-    /// Pools an agent is a member of.
+    /// The pools of each agent.
     of_agent: BTreeMap<Of<AgentId>, Vec<PoolId>>,
     agents: BTreeMap<Of<AgentId>, PoolPresence>,
     calls: BTreeMap<CallId, RoutingRequest>,
-    /// Callers who wait for one agent, by arrival.
+    /// Callers reserved for one agent, in arrival order.
     meant: BTreeMap<Of<AgentId>, BTreeMap<u64, CallId>>,
-    /// Pools in which a pair may have become possible.
+    /// Pools in which a match may have become possible.
     stirred: BTreeSet<PoolId>,
-    /// Agents meant for callers for whom a pair may have become possible.
+    /// Agents for whose reserved callers a match may have become possible.
     stirred_agents: BTreeSet<Of<AgentId>>,
 }
 
@@ -160,7 +156,7 @@ impl<'s> Candidates<'s> {
     }
 }
 
-/// True if two sites agree in everything that the pools of any channel and an agent's presence in them derive from.
+/// True if two sites have identical inputs for the pools of every channel and for agent presence.
 pub fn has_same_pools(old: &Site, new: &Site) -> bool {
     let [old_rules, new_rules] = [old, new].map(|site| {
         let queues = site.queues.iter();
@@ -173,7 +169,7 @@ pub fn has_same_pools(old: &Site, new: &Site) -> bool {
 }
 
 impl Dispatch {
-    /// Empty pools for these sites. `agents` supplies the loans.
+    /// Empty pools for these sites. `agents` supplies the temporary assignments.
     pub fn new<'a>(sites: impl Iterator<Item = &'a Site>, agents: &BTreeMap<Of<AgentId>, AgentRow>) -> Self {
         let mut all = Self::default();
         for site in sites {
@@ -226,8 +222,7 @@ impl Dispatch {
         }
     }
 
-    /// The other queues whose agents serve this one too, by the pools of their first steps,
-    /// with the number of those agents.
+    /// The first pools of the queues that share agents with this one, each with the number of shared agents.
     pub fn competing_pools(&self, first: PoolId) -> impl Iterator<Item = (PoolId, u64)> {
         let rivals = self.rivals.get(&first).into_iter().flatten();
         rivals.map(|(other, shared)| (*other, *shared))
@@ -237,8 +232,7 @@ impl Dispatch {
         self.pools.get(id)
     }
 
-    /// The pool of a queue's callers after `step` steps; the last one when there are
-    /// fewer.
+    /// A queue's pool at `step`, clamped to its last step.
     pub fn pool_of(&self, queue: &Of<QueueName>, step: usize) -> Option<PoolId> {
         let first = *self.of_queue.get(queue)?;
         (first..=first.saturating_add(step))
@@ -270,7 +264,7 @@ impl Dispatch {
         self.meant.get(key).into_iter().flat_map(|calls| calls.values().copied())
     }
 
-    /// Notes an agent's state; `None` for one who is not at work. True when it has changed.
+    /// Updates an agent's presence; `None` if the agent is not working. Returns true if it changed.
     pub fn update_agent(&mut self, key: &Of<AgentId>, presence: Option<PoolPresence>) -> bool {
         let presence = presence.filter(|presence| presence.working || presence.ready.is_some());
         if self.agents.get(key) == presence.as_ref() {
@@ -291,8 +285,8 @@ impl Dispatch {
             if working {
                 pool.working.insert(key.1.clone());
             } else {
-                // When the last other agent leaves, one who missed a caller may be asked again:
-                // that is why the pool is marked below.
+                // Once the last other agent leaves, one who missed a caller becomes eligible again, so the pool is
+                // marked dirty below.
                 pool.working.remove(&key.1);
             }
             if !pool.arrivals.is_empty() {
@@ -308,7 +302,7 @@ impl Dispatch {
         true
     }
 
-    /// Notes what a caller seeks now; `None` = nothing.
+    /// Updates a call's routing request; `None` removes it.
     pub fn update_request(&mut self, call: CallId, seeker: Option<RoutingRequest>) {
         if self.calls.get(&call) != seeker.as_ref() {
             if let Some(before) = self.calls.remove(&call) {
@@ -363,8 +357,7 @@ impl Dispatch {
         self.stirred_agents = self.meant.keys().cloned().collect();
     }
 
-    /// Returns the searches in which a pair may have become possible since the last call, if there
-    /// are both a ready agent and a caller.
+    /// Takes the dirty searches that have both a ready agent and a waiting caller.
     pub fn take_dirty(&mut self) -> Vec<AgentSearch> {
         let pools = std::mem::take(&mut self.stirred).into_iter();
         let both = |id: &PoolId| {
@@ -381,7 +374,7 @@ impl Dispatch {
         found
     }
 
-    /// The next caller of a search after `cursor`, in the order callers are served.
+    /// The next caller of a search after `cursor`, in service order.
     pub fn next_caller(
         &self,
         search: &AgentSearch,
@@ -390,7 +383,7 @@ impl Dispatch {
     ) -> Option<(Precedence, CallId, PoolCursor)> {
         match search {
             AgentSearch::Agent(agent) => {
-                // Few callers wait for one agent, so it is cheap to look at all of them.
+                // Few callers wait for a specific agent, so a linear scan is cheap.
                 let calls = self.meant.get(agent)?.values();
                 let all = calls.filter_map(|call| {
                     let claim = &self.calls.get(call)?.claim;
@@ -420,7 +413,7 @@ impl Dispatch {
                 PoolCursor::Aged(order) => Bound::Excluded(order),
                 _ => Bound::Unbounded,
             };
-            // Later callers have higher numbers, so the aged ones are normally the first by arrival.
+            // `order` increases with arrival, so aged callers normally come first.
             let next = pool.arrivals.range((from, Bound::Unbounded)).next();
             let order = next.map_or(u64::MAX, |(order, _)| *order);
             if let Some((call, claim)) = claim(order).filter(|(_, claim)| claim.is_aged(now)) {

@@ -1,44 +1,43 @@
-//! How fast a queue moves: how much time its last calls have cost its agents, and how many of its
-//! callers gave up. The estimated wait is worked out from it.
+//! Estimated wait time (EWT), from a queue's recent handle times and abandonments.
 //!
-//! Older calls count less and less: whenever enough are counted, all numbers are halved. All
-//! numbers are integers, so that each node gets the same estimate.
+//! History decays: the counters are halved whenever they reach a threshold. All arithmetic is integer, so that every
+//! node computes the same estimate.
 
 use serde::{Deserialize, Serialize};
 
 use crate::limits;
 use crate::statistics::tally::Fact;
 
-/// Counts of a queue's last calls.
+/// Decaying counters of a queue's recent calls.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WaitEstimator {
-    /// Calls that were answered and are over.
+    /// Answered calls that have ended.
     handled: u64,
-    /// Time of agents spent on calls: ringing, talk, hold and wrap-up, ms.
+    /// Total agent time: ring, talk, hold and wrap-up.
     spent_ms: u64,
-    /// Offers that are over.
+    /// Completed offers.
     rung: u64,
-    /// Sum of their ringing, ms.
+    /// Their total ring time.
     rung_ms: u64,
-    /// Callers who wait no more.
+    /// Callers who have left the queue.
     departed: u64,
-    /// Of these, callers whom nobody served.
+    /// Departed callers who abandoned.
     gave_up: u64,
-    /// Sum of the waits of all of them, ms.
+    /// The total wait of departed callers.
     waited_ms: u64,
 }
 
 /// The callers and agents that a caller's wait depends on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WaitInputs {
-    /// Callers to be served up to and including this one, in thousandths. Callers of other queues
-    /// that share agents with this one count in part.
+    /// The caller's effective queue position, counted from 1, in thousandths. Callers of queues that share agents with
+    /// this one count proportionally.
     pub turns_milli: u64,
-    /// Time that serving all of them costs agents, ms.
+    /// The total service time of the callers up to and including this one.
     pub work_ms: u64,
-    /// Agents at work who may serve this caller.
+    /// Working agents who are eligible for this caller.
     pub agents: u64,
-    /// Of these, how many are free at this moment.
+    /// How many of them are ready now.
     pub ready: u64,
 }
 
@@ -80,17 +79,17 @@ impl WaitEstimator {
         }
     }
 
-    /// Time of an agent that a call costs, ms; `None` before the first one is over.
+    /// The mean service time per call (ring, talk, hold and wrap-up); `None` until a call has ended.
     pub fn cycle_ms(&self) -> Option<u64> {
         self.spent_ms.checked_div(self.handled)
     }
 
-    /// The estimated wait, ms; `None` before the first call is over or without an agent.
+    /// The estimated wait; `None` until a call has ended, or without agents.
     ///
-    /// A turn passes when an agent becomes free, or when a caller further ahead gives up. At the
-    /// caller's own turn an agent's phone has to ring. So the wait is the ringing of an offer plus,
-    /// for each turn, 1 / (agents / cycle + callers ahead × how often one gives up). This is the
-    /// mean for exponentially distributed times; with real ones it differs little over a few turns.
+    /// The caller advances one position when an agent becomes ready or a caller ahead abandons, and then waits for the
+    /// agent to answer. The wait is therefore the mean ring time plus, per position, 1 / (agents / service time +
+    /// callers ahead × abandon rate). This is the exact mean for exponentially distributed times, and a close
+    /// approximation for real ones over several positions.
     pub fn expected_ms(&self, ahead: WaitInputs) -> Option<u64> {
         self.cycle_ms()?;
         let ringing_ms = self.rung_ms.checked_div(self.rung).unwrap_or(0);
@@ -105,11 +104,11 @@ impl WaitEstimator {
         }
         let cycle_ms = u128::from(ahead.work_ms) * 1_000 / all.max(1);
         let (gave_up, waited_ms) = (u128::from(self.gave_up), u128::from(self.waited_ms.max(1)));
-        // Many turns are summed up in blocks, so that a long queue takes no longer to compute.
+        // Sum the positions in blocks, to bound the cost for long queues.
         let blocks = turns.div_ceil(1_000).min(limits::ESTIMATE_BLOCKS);
-        // The time of one turn in each block, in thousandths of a millisecond.
+        // Each block contributes the time to advance one position, in microseconds.
         let sum = (0..blocks).fold(0u128, |sum, block| {
-            // Callers ahead in the middle of the block. At the last turn nobody is ahead any more.
+            // Callers ahead at the block's midpoint; there are none at the head of the queue.
             let waiting_milli = (turns * (2 * block + 1) / (2 * blocks)).saturating_sub(500);
             let leaving = waiting_milli.saturating_mul(gave_up).saturating_mul(cycle_ms) / 1_000;
             let rate = (agents * waited_ms).saturating_add(leaving);
@@ -132,7 +131,7 @@ mod tests {
         estimator.record(Fact::Wrapped(10_000));
     }
 
-    /// `turns` callers of this queue alone, with `agents` at work and none free.
+    /// A caller at `position` with no competing queues, `agents` working and none ready.
     fn ahead(estimator: &WaitEstimator, turns: u64, agents: u64) -> WaitInputs {
         WaitInputs { turns_milli: turns * 1_000, work_ms: turns * estimator.cycle_ms().unwrap_or(0), agents, ready: 0 }
     }
@@ -176,8 +175,8 @@ mod tests {
             call(&mut estimator, 85_000);
             estimator.record_abandon(60_000);
         }
-        // One caller gives up for each 120 s of waiting, and two agents serve one caller each 50 s.
-        // So the places 3, 2 and 1 take 1 / (2/100 + k/120), for k = 2, 1, 0.
+        // One caller abandons per 120 s of waiting, and two agents serve one caller every 50 s. Positions 3, 2 and 1
+        // therefore take 1 / (2/100 + k/120), for k = 2, 1, 0.
         let exact = 1.0 / (0.02 + 2.0 / 120.0) + 1.0 / (0.02 + 1.0 / 120.0) + 50.0 + 5.0;
         let told = estimator.expected_ms(ahead(&estimator, 3, 2)).expect("known");
         assert!((told as f64 / 1_000.0 - exact).abs() < exact * 0.02, "{told} {exact}");

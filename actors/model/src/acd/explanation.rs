@@ -1,8 +1,7 @@
-//! Why a caller was offered to an agent: written with the assignment, kept for as long
-//! as the record of the call.
+//! Why a caller was offered to an agent. It is written with the assignment, and retained as long as the CDR.
 //!
-//! Invariant: an encoded explanation has at most [`limits::EXPLANATION_BYTES`] bytes;
-//! agents beyond that are counted, not named.
+//! Invariant: an encoded explanation has at most [`limits::EXPLANATION_BYTES`] bytes. Agents that do not fit are only
+//! counted.
 
 use serde::{Deserialize, Serialize};
 
@@ -15,13 +14,13 @@ use crate::time::TimeMs;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Exclusion {
-    /// Serves the queue, but the skills do not suffice.
+    /// A queue member who lacks the required skills.
     Skills,
     /// Missed this caller.
     Missed,
-    /// In this state, which is not ready.
+    /// Not ready, but in this state.
     State(AgentState),
-    /// The caller waits for another agent for a while.
+    /// The caller is temporarily reserved for another agent.
     Meant,
     Capacity,
     /// Has let too many conversations time out.
@@ -53,21 +52,21 @@ pub struct CandidateAgent {
     pub calls: u64,
     /// Talk time since sign-in, ms.
     pub talk_ms: u64,
-    /// Number of the last offer before; 0 = none.
+    /// The sequence number of the previous offer; 0 if none.
     pub last_offer: u64,
 }
 
-/// How many agents of the queue there were, with those who are not named.
+/// Agent counts, including agents that were truncated from the lists.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Counts")]
 pub struct CandidateCounts {
     /// Could have taken the caller.
     pub candidates: u32,
-    /// May serve by queue and skills.
+    /// Eligible by queue and skills.
     pub members: u32,
-    /// Members signed in, not paused and with a phone.
+    /// Members who are signed in, unpaused and reachable.
     pub working: u32,
-    /// Serve the queue without the skills asked for.
+    /// Queue members who lack the required skills.
     pub unfit: u32,
 }
 
@@ -79,46 +78,45 @@ pub struct RoutingExplanation {
     /// When it was committed.
     pub at: TimeMs,
     pub call: CallId,
-    /// The first leg rung for it.
+    /// The first leg of the offer.
     pub leg: LegId,
     pub tenant: TenantId,
     pub queue: QueueName,
-    /// Steps passed of those that let more agents serve.
+    /// The relaxation step.
     pub step: u32,
     pub strategy: Strategy,
-    /// Thousandths of the caller's score.
+    /// The caller's score, in thousandths.
     pub score: i64,
-    /// Weight of the queue within it.
+    /// The queue's contribution to the score.
     pub weight: i64,
-    /// Priority of the caller within it.
+    /// The caller's contribution to the score.
     pub priority: i64,
     pub waited_ms: u64,
-    /// Past the ageing ceiling: served before all who are not.
+    /// Past the ageing ceiling, and so served before all non-aged callers.
     pub aged: bool,
-    /// The agent is the one meant for the caller.
+    /// The caller was reserved for this agent.
     pub meant: bool,
-    /// The agents who were offered the caller; several with the strategy ring-all.
+    /// The agents who got the offer; several with ring-all.
     pub winners: Vec<AgentId>,
-    /// All agents who could have taken the caller, in the order of the strategy, the winners first.
+    /// All eligible, ready agents in strategy order, winners first.
     pub candidates: Vec<CandidateAgent>,
-    /// The agents who could not, and why.
+    /// The excluded agents, with the reason.
     pub excluded: Vec<(AgentId, Exclusion)>,
     pub counts: CandidateCounts,
 }
 
-/// Bytes of everything but the lists and the names of tenant and queue: numbers at their widest,
-/// names of fields, lengths.
+/// The worst-case encoded size, excluding the lists and the tenant and queue names.
 const FIXED_BYTES: usize = 300;
-/// Bytes of a candidate beside the agent's name.
+/// The encoded size of a candidate, excluding the agent id.
 const CONSIDERED_BYTES: usize = 80;
-/// Bytes of an exclusion beside the agent's name.
+/// The encoded size of an exclusion, excluding the agent id.
 const EXCLUDED_BYTES: usize = 24;
-/// Bytes of a winner beside the agent's name.
+/// The encoded size of a winner, excluding the agent id.
 const WINNER_BYTES: usize = 3;
 
 impl RoutingExplanation {
-    /// Keeps as many names as fit, in this order: winners, candidates, exclusions.
-    /// Candidates may take half of what the winners leave.
+    /// Truncates the lists to the size limit. Winners have priority, then candidates, which may use half of the
+    /// remaining space, then exclusions.
     pub fn truncate(&mut self) {
         let fixed = FIXED_BYTES + self.tenant.as_str().len() + self.queue.as_str().len();
         let mut left = limits::EXPLANATION_BYTES.saturating_sub(fixed);
@@ -130,13 +128,13 @@ impl RoutingExplanation {
         keep(&mut self.excluded, &mut left, |(agent, _)| agent.as_str().len() + EXCLUDED_BYTES);
     }
 
-    /// Key of the row: by call, then by log index and leg.
+    /// The row key: call, then leg.
     pub fn key(&self) -> Vec<u8> {
         append(self.call.0.to_be_bytes().to_vec(), self.leg.0.to_be_bytes())
     }
 }
 
-/// Shortens a list to what fits into `left` bytes.
+/// Truncates `list` to fit `budget`, and deducts the bytes used.
 fn keep<T>(list: &mut Vec<T>, left: &mut usize, bytes: impl Fn(&T) -> usize) {
     let fits = list.iter().take_while(|one| match left.checked_sub(bytes(one)) {
         Some(rest) => {

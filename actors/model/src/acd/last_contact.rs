@@ -1,5 +1,5 @@
-//! The last answer that callers got in a queue, for a week: a caller who comes again within it was not
-//! helped yet. These rows are not held in memory.
+//! Each caller's last answered queue call, retained for a week to measure first-call resolution. These rows are not
+//! held in memory.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,7 +7,7 @@ use crate::ids::{AgentId, CallId, QueueName, TenantId};
 use crate::limits;
 use crate::time::TimeMs;
 
-/// A caller whom an agent of a queue has answered.
+/// A queue call that an agent answered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "ContactRow")]
 pub struct LastContactRow {
@@ -16,14 +16,14 @@ pub struct LastContactRow {
     pub call: CallId,
 }
 
-/// The beginning of the keys of answers given in the same period as `at`. Periods are as long as
-/// [`limits::RESOLVED_MS`], so that an answer which still counts lies in this one or the one before.
+/// The key prefix of the period that contains `at`. A period lasts [`limits::FCR_WINDOW_MS`], so a relevant contact is
+/// in the current or previous one.
 pub fn contact_period(at: TimeMs) -> [u8; 4] {
     let period = at.0 / limits::RESOLVED_MS;
     u32::try_from(period).unwrap_or(u32::MAX).to_be_bytes()
 }
 
-/// Key of the answer that `caller` got in a queue at `at`. It does not tell the caller's number.
+/// The key of a caller's contact with a queue at `at`. It is hashed, so it does not reveal the number.
 pub fn contact_key(at: TimeMs, tenant: &TenantId, queue: &QueueName, caller: &str) -> Vec<u8> {
     let mut hasher = blake3::Hasher::new();
     for part in [tenant.as_str(), queue.as_str(), caller] {

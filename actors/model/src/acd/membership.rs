@@ -1,4 +1,5 @@
-//! Per-queue login, pause and penalty. They override an agent's configured queues and loans until sign-out.
+//! Per-queue login, pause and penalty. They override an agent's configured queues and temporary assignments until
+//! sign-out.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +17,7 @@ pub struct QueueMembership {
     pub has_left: bool,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub paused: Option<String>,
-    /// The start of the last such pause.
+    /// When the last pause in this queue started.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub paused_at: Option<TimeMs>,
     /// Ready agents with a lower penalty get offers first.
@@ -53,7 +54,7 @@ pub struct QueueLogin {
     pub penalty: u32,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub labels: MemberLabels,
-    /// The author may lend the agent to a queue that the agent does not serve.
+    /// The author may temporarily assign the agent to a queue that the agent does not serve.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub may_lend: bool,
 }
@@ -69,7 +70,7 @@ pub enum MembershipChange {
     Pause(Option<QueueName>, String),
     Unpause(Option<QueueName>),
     Penalty(Option<QueueName>, u32),
-    /// Pauses for a reason, or without one unpauses, in those of these queues that the agent has joined.
+    /// Pauses with a reason, or unpauses with `None`, in each of these queues that the agent has joined.
     SetPauses(Vec<QueueName>, Option<String>),
 }
 

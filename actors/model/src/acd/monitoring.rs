@@ -1,4 +1,4 @@
-//! Silent monitoring, whisper and barge-in, in the row of a call.
+//! Silent monitoring, whisper and barge-in state of a call.
 
 use std::collections::BTreeSet;
 
@@ -12,18 +12,18 @@ use crate::ivr::speech::Announcement;
 use crate::time::TimeMs;
 
 named_enum! {
-    /// How far a supervisor takes part in a talk.
+    /// How a supervisor takes part in a call.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     #[serde(rename = "Listens")]
     pub enum MonitorMode {
-        /// Hears everybody, and is not heard.
+        /// Silent monitoring.
         #[default]
         Hears = "listen",
-        /// Is heard by the agent alone.
+        /// Audible only to the agent.
         Whispers = "whisper",
-        /// Talks with everybody.
+        /// Audible to all parties.
         Joins = "join",
-        /// Talks in the place of the agent, who is let go.
+        /// Replaces the agent, whose leg is released.
         TakesOver = "take_over",
     }
 }
@@ -31,45 +31,44 @@ named_enum! {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Listener")]
 pub struct CallMonitor {
-    /// The extension of the supervisor's phone.
+    /// The supervisor's extension.
     pub at: Extension,
     pub mode: MonitorMode,
     /// The only leg that hears a whisper; `None` follows the agent.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub whisper_to: Option<LegId>,
-    /// The agent's phone and lists may say so.
+    /// The agent's phone and call lists may indicate the monitoring.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_shown: bool,
-    /// The phone is asked to answer by itself. Only an administrator may open the microphone of a phone at
-    /// which somebody else may sit.
+    /// Requests auto-answer. Only an administrator may open the microphone of a phone that another person may be using.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub auto_answer: bool,
-    /// The queues to which the supervisor's token is limited; none means no limit.
+    /// The queue scope of the supervisor's token; empty means unrestricted.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub queues: BTreeSet<QueueName>,
-    /// The name of that token. Empty if no person or program gave the command.
+    /// The token's name; empty if the command had no author.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub by: String,
-    /// Its id; `None` for the admin token.
+    /// The token's id; `None` for the admin token.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub token: Option<TokenId>,
-    /// Since when the supervisor hears this call; `None` until the phone has answered.
+    /// When monitoring started; `None` until the supervisor answers.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub since: Option<TimeMs>,
-    /// The people of the house who could be heard so far: agents by their ids, others by their extensions.
+    /// The internal parties monitored so far: agents by id, others by extension.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub heard: BTreeSet<String>,
 }
 
 impl MonitorMode {
-    /// True for a supervisor whom everybody hears.
+    /// True if the supervisor is audible to all parties.
     pub fn is_party(self) -> bool {
         matches!(self, Self::Joins | Self::TakesOver)
     }
 }
 
 impl LegRow {
-    /// True for a supervisor who hears the call now.
+    /// True for an established supervisor leg.
     pub fn listens(&self) -> bool {
         self.is_monitor() && self.is_established()
     }
@@ -80,7 +79,7 @@ impl CallRow {
         self.listeners.iter().find(|one| one.at == *at)
     }
 
-    /// The supervisor at the far end of a leg, if this is one who is no party of the talk.
+    /// The monitor state of a supervisor leg; `None` for any other leg.
     pub fn monitor_at(&self, leg: &LegRow) -> Option<&CallMonitor> {
         match &leg.role {
             LegRole::Supervisor(at) => self.listener(at),
@@ -88,8 +87,8 @@ impl CallRow {
         }
     }
 
-    /// The reason why a supervisor cannot listen now whose token is limited to these queues, or to none. A
-    /// conference room has a door of its own, and with a limit the call must be in one of the queues.
+    /// Why a token scoped to `queues` (empty means unrestricted) may not monitor this call. Conference rooms have their
+    /// own access control, and a scoped token requires the call to be in one of its queues.
     pub fn closed_to(&self, queues: &BTreeSet<QueueName>, fallback: Option<&QueueName>) -> Option<String> {
         let own = self.visit.as_ref().map(|visit| &visit.queue).or(fallback);
         let is_seen = queues.is_empty() || own.is_some_and(|own| queues.contains(own));
@@ -101,11 +100,11 @@ impl CallRow {
         }
     }
 
-    /// The audio that a leg should hear: by the stage of the call, and by the supervisors who listen.
+    /// The desired audio for a leg, from the call's stage and its monitors.
     pub fn audio(&self, leg: &LegRow, observed: &CallObserved) -> Audio {
         match leg.role {
             LegRole::Supervisor(_) if leg.listens() => return self.overheard(observed),
-            // The phone rings, or is being let go.
+            // The supervisor's leg is ringing or being released.
             LegRole::Supervisor(_) => return Audio::Silence,
             LegRole::Caller | LegRole::Extension(_) | LegRole::Agent(_) | LegRole::Trunk(..) => {}
         }
@@ -129,7 +128,7 @@ impl CallRow {
         if whispering.is_empty() {
             return own;
         }
-        // A bridge works both ways, so nobody may hear one while another leg hears a mix.
+        // A bridge is bidirectional, so once one leg needs a mix, every leg must use one.
         let mut others = match own {
             Audio::Bridge(other) => BTreeSet::from([other]),
             Audio::Mix(others) => others,
@@ -147,7 +146,7 @@ impl CallRow {
         Audio::Mix(others)
     }
 
-    /// The legs whose far ends hear another party now. No supervisor who listens is among them.
+    /// The legs that currently receive another party's audio, excluding monitors.
     pub fn in_talk(&self, observed: &CallObserved) -> Vec<&LegRow> {
         let talks = |leg: &&LegRow| {
             let is_up = leg.is_live() && leg.seen == ObservedLegState::Answered && !leg.is_monitor();
@@ -157,7 +156,7 @@ impl CallRow {
         self.legs.iter().filter(talks).collect()
     }
 
-    /// The audio of a supervisor who listens: all who talk, or else the music of the party that waits.
+    /// The audio for a monitor: a mix of all talking parties, or else the waiting caller's music or ringback.
     fn overheard(&self, observed: &CallObserved) -> Audio {
         let talk: BTreeSet<LegId> = self.in_talk(observed).iter().map(|leg| leg.id).collect();
         if !talk.is_empty() {
@@ -170,15 +169,15 @@ impl CallRow {
         }
     }
 
-    /// True for a party that has called a queue, in this call or in one in which it was before.
+    /// True for a party that called a queue, in this call or an earlier call of the same leg.
     pub fn is_queue_caller(&self, leg: &LegRow) -> bool {
         let mut talks = self.transferred_talks();
         let has_queued = self.visit.is_some() || !self.exits.is_empty() || talks.any(|talk| talk.queue.is_some());
         leg.was_served || leg.role == LegRole::Caller && has_queued
     }
 
-    /// True for the party that a supervisor may coach: the agent. In a call without one these are the
-    /// extensions of the house, but never somebody who has called a queue.
+    /// True for a party that a supervisor may coach: the agent or, in a call without one, any internal extension. A
+    /// queue caller never qualifies.
     fn may_be_coached(&self, leg: &LegRow) -> bool {
         self.is_staff(leg) && (self.agent.is_none() || !matches!(leg.role, LegRole::Extension(_)))
     }
@@ -193,8 +192,8 @@ impl CallRow {
         }
     }
 
-    /// The default target of a whisper: the agent, the party that asks another one, or the extension that
-    /// was called rather than the one that calls.
+    /// The default whisper target. In order of preference: the agent, the consulting party, the called extension, the
+    /// caller.
     fn coached(&self, observed: &CallObserved) -> Option<LegId> {
         let rank = |leg: &LegRow| match leg.role {
             LegRole::Agent(_) => 0,
@@ -207,8 +206,7 @@ impl CallRow {
         own.min_by_key(|leg| rank(leg)).map(|leg| leg.id)
     }
 
-    /// True if the phone of a leg may say that somebody listens: the agent's, or without an agent those
-    /// of the house.
+    /// True if this leg's phone should indicate monitoring: the agent's or, without an agent, any internal phone.
     pub fn shows_monitoring(&self, leg: &LegRow) -> bool {
         let listens = |leg: &LegRow| {
             let listener = self.monitor_at(leg).filter(|_| leg.listens());

@@ -19,7 +19,7 @@ pub struct OutageRow {
     pub tenant: TenantId,
     /// Filter by queue.
     pub queues: BTreeSet<QueueName>,
-    /// Filter by dialled number, as the site writes it.
+    /// Filter by dialled number, in site file format.
     pub numbers: BTreeSet<String>,
     /// Filter by [caller pattern](crate::pbx::blocklist).
     pub callers: BTreeSet<String>,
@@ -27,7 +27,7 @@ pub struct OutageRow {
     /// Its text or file name.
     pub label: String,
     pub callback: bool,
-    /// Who started or last updated it.
+    /// The user who started or last updated it.
     pub started_by: String,
     pub started_at: TimeMs,
     pub until: TimeMs,

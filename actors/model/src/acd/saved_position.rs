@@ -1,5 +1,4 @@
-//! Places kept for callers who left a queue without an answer, so that calling again soon
-//! takes up the same place.
+//! Saved queue positions, which let a caller who hung up unanswered regain the position by calling again soon.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,7 +6,7 @@ use crate::call::Caller;
 use crate::ids::{QueueName, TenantId};
 use crate::time::TimeMs;
 
-/// The owner of a place: tenant, queue, and the number the caller calls from.
+/// Tenant, queue and caller number.
 pub type SavedPositionKey = (TenantId, QueueName, String);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,11 +14,11 @@ pub type SavedPositionKey = (TenantId, QueueName, String);
 pub struct SavedPositionRow {
     pub tenant: TenantId,
     pub queue: QueueName,
-    /// The number that takes it up again.
+    /// The caller's number.
     pub number: String,
-    /// The place.
+    /// The saved arrival order.
     pub order: u64,
-    /// From when on the wait counted there.
+    /// The start of the original wait.
     pub since: TimeMs,
     pub until: TimeMs,
 }
@@ -30,9 +29,8 @@ impl SavedPositionRow {
     }
 }
 
-/// How many of `len` places in order lie before a certain one. `before` yields the places before
-/// it, `from` the others. Both are counted at the same time until the shorter one ends, so the last
-/// place is found as fast as the first.
+/// Counts the entries before a position in an ordered set of `len`. `before` yields those entries and `from` the rest.
+/// Both advance in lockstep until the shorter ends, so the tail is as cheap as the head.
 pub fn count_ahead(len: usize, mut before: impl Iterator, mut from: impl Iterator) -> usize {
     let mut counted = 0;
     loop {
@@ -46,9 +44,8 @@ pub fn count_ahead(len: usize, mut before: impl Iterator, mut from: impl Iterato
     }
 }
 
-/// The number a caller is known by when calling again. `None` for a caller who shows no number,
-/// since all of those look alike, and for one who has not proved it, since anybody may claim any
-/// number.
+/// The number that identifies a repeat caller. `None` for anonymous callers, who are indistinguishable, and for
+/// unauthenticated ones, whose caller ID could be spoofed.
 pub fn redial_number(from: &Caller) -> Option<String> {
     if !from.is_authenticated() {
         return None;

@@ -1,8 +1,6 @@
-//! Skills: the levels from 1 to 10 that agents have, and the rules by which queues ask for them,
-//! such as `lang>=2 & (tv | radio>=3)`.
+//! Agent skill levels from 1 to 10, and the rules by which queues require them, such as `lang>=2 & (tv | radio>=3)`.
 //!
-//! `&` binds closer than `|`; a skill alone means level 1 or more; the empty rule asks
-//! for nothing.
+//! `&` binds tighter than `|`. A bare skill means level 1 or higher, and the empty rule matches every agent.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -18,7 +16,7 @@ pub const LEVEL_MAX: u8 = 10;
 pub enum SkillRule {
     #[default]
     Anyone,
-    /// This skill at this level or a higher one.
+    /// The skill at this level or higher.
     AtLeast(SkillName, u8),
     All(Vec<SkillRule>),
     Either(Vec<SkillRule>),

@@ -1,4 +1,4 @@
-//! The answers of a caller to the questions after a talk.
+//! Post-call surveys.
 
 use std::collections::BTreeMap;
 
@@ -6,37 +6,37 @@ use serde::{Deserialize, Serialize};
 
 use crate::ids::{AgentId, QueueName};
 
-/// Name of the answer that counts in the figures.
+/// The name of the answer that statistics count.
 pub const SCORE: &str = "score";
 const BEST: u8 = 5;
 /// The lowest score of a satisfied caller.
 pub const SATISFIED: u8 = 4;
 
-/// The answers of a caller after the talk with an agent.
+/// A caller's survey answers after talking to an agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Survey {
     pub queue: QueueName,
     pub agent: AgentId,
-    /// The answers so far, under the names that the flow gives them.
+    /// The answers so far, by flow variable name.
     pub answers: BTreeMap<String, String>,
-    /// True once the caller has left the questions: flows that follow add no answers.
+    /// The caller has left the survey, so later flows add no answers.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_over: bool,
 }
 
 impl Survey {
-    /// The answer `score` if it is one, from 1 to 5.
+    /// The `score` answer, if it is from 1 to 5.
     pub fn score(&self) -> Option<u8> {
         let score = self.answers.get(SCORE)?.parse().ok()?;
         (1..=BEST).contains(&score).then_some(score)
     }
 
-    /// Takes out everything but the score, which figures count.
+    /// Removes all answers except the score, which statistics count.
     pub fn keep_score_only(&mut self) {
         self.answers.retain(|name, _| name == SCORE);
     }
 
-    /// Whether the caller was satisfied, which a score of 4 or 5 says; `None` without a score.
+    /// Whether the score is 4 or 5; `None` without a score.
     pub fn is_satisfied(&self) -> Option<bool> {
         self.score().map(|score| score >= SATISFIED)
     }

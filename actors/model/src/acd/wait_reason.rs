@@ -1,4 +1,4 @@
-//! Why a caller had to wait, as it was when the caller came to the queue.
+//! Why a caller had to wait, determined on entering the queue.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,12 +7,12 @@ use crate::ids::{AgentId, SkillName};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Hindrance")]
 pub enum WaitReason {
-    /// Nobody who may serve was at work.
+    /// No eligible agent was working.
     NobodyAtWork,
-    /// All who may serve were busy, or others had come before.
+    /// All eligible agents were busy, or other callers were ahead.
     AllBusy,
-    /// Agents of the queue were free, but did not have these skills.
+    /// Agents of the queue were ready, but lacked these skills.
     Skills(Vec<SkillName>),
-    /// The caller was kept for this agent for a while.
+    /// The caller was temporarily reserved for this agent.
     Kept(AgentId),
 }

@@ -1,12 +1,11 @@
-//! The callers who wait in a queue, sorted so that the place of one is found without looking at all
-//! of them.
+//! A queue's waiting callers, indexed to find a caller's position without scanning them all.
 //!
-//! Within one queue the order depends on the priority and on the beginning of the wait (see
-//! [`PriorityFactors`]). Among callers of one priority it is the order of arrival. So each priority has a set
-//! of its own, and the callers ahead are the first ones of each set.
+//! Within a queue, the order depends on the priority and the start of the wait (see [`PriorityFactors`]). Callers of
+//! equal priority are in arrival order, so each priority has its own set, and the callers ahead are a prefix of each
+//! set.
 //!
-//! The priority is the caller's own part of [`PriorityFactors::weight`]. The other part is the weight of the
-//! queue, which is the same for all callers here.
+//! The priority is the caller's share of [`PriorityFactors::weight`]. The rest is the queue's weight, which is equal
+//! for all callers here.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +14,7 @@ use super::saved_position::count_ahead;
 use crate::collections::remove_member;
 use crate::time::TimeMs;
 
-/// A waiting caller: since when, and the number by arrival.
+/// A waiting caller's sort key: the start of the wait, and the arrival order.
 type Stand = (TimeMs, u64);
 
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -38,12 +37,11 @@ impl WaitingLine {
         self.0.is_empty()
     }
 
-    /// How many callers are served before one with this priority and claim, if nobody else comes
-    /// and no priority changes.
+    /// The number of callers served before this one, assuming no arrivals and no priority changes.
     pub fn count_ahead(&self, priority: i64, claim: &PriorityFactors, now: TimeMs) -> usize {
         let own = (claim.entered_at, claim.order);
         let groups = self.0.iter().map(|(other, stands)| {
-            // Callers of the other priority who are before this place are served first.
+            // Callers of the other priority are ahead if their key is below this bound.
             let bound = if claim.is_aged(now) {
                 own
             } else {
@@ -59,14 +57,13 @@ impl WaitingLine {
     }
 }
 
-/// The first place among the callers of another priority that is not served before the place given
-/// last. `higher` says by how much the other priority is higher; it is negative if that one is
-/// lower. A higher priority makes up for a later arrival, by `higher` × 1,000 / `slope` ms.
+/// The lowest key of another priority that is not served before the given key. `priority_diff` is the other priority
+/// minus ours. A higher priority offsets a later arrival by `priority_diff` × 1,000 / `slope` ms.
 fn first_behind(higher: i64, slope: u32, (since, order): Stand) -> Stand {
     let worth = i128::from(higher) * 1_000;
     let Some(slope) = Some(i128::from(slope)).filter(|slope| *slope > 0) else {
         return match higher.signum() {
-            // Only the priority counts, and among equals the arrival.
+            // Without a slope, only priority counts, then arrival.
             0 => (since, order),
             1 => (TimeMs(u64::MAX), u64::MAX),
             _ => (TimeMs(0), 0),
@@ -93,7 +90,7 @@ mod tests {
             let mut line = WaitingLine::default();
             let mut claims = Vec::new();
             for order in 0..120_u64 {
-                // A few priorities, and often the same moment.
+                // A few distinct priorities, and many equal timestamps.
                 let priority = [0, 0, 0, 7, -2, 50][(order * 7 % 6) as usize];
                 let since = TimeMs(10_000 + order / 3 * 1_000);
                 line.insert(priority, since, order);

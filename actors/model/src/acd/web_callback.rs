@@ -12,13 +12,13 @@ pub struct WebCallback {
     pub tenant: TenantId,
     /// The chat.
     pub account: AccountId,
-    /// The number, which nobody has verified.
+    /// The unverified number.
     pub number: E164,
 }
 
 /// A chat's accepted requests of the last 24 hours.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WebCallbackLog {
-    /// The time of each, and a digest of its number that is too short to identify anybody.
+    /// The time of each, and a digest of its number that is too short to identify a person.
     pub requests: Vec<(TimeMs, u16)>,
 }

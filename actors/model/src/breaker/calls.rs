@@ -1,4 +1,4 @@
-//! Circuit breakers: the methods of a call's rows that this domain uses.
+//! Circuit breaker methods of call rows.
 
 use crate::call::{CallRow, DesiredLegState, LegRole, LegRow};
 use crate::ids::TrunkName;

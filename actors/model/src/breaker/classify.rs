@@ -1,4 +1,4 @@
-//! Whose fault the final response to an INVITE is.
+//! Classifies a final response to an INVITE by the party at fault.
 
 use crate::call::Cause;
 use crate::trunk::is_carrier_rejection;
@@ -7,20 +7,20 @@ use crate::trunk::is_carrier_rejection;
 pub enum SipScope {
     /// The carrier did its job: busy, no answer, an unknown number. Only a long run of one result is suspect.
     Callee,
-    /// The carrier's only if it hits several numbers in a row.
+    /// A carrier fault only if it affects several numbers in a row.
     Ambiguous,
-    /// The carrier's, although it may concern only the route to one number.
+    /// A carrier fault, although it may affect only the route to one number.
     Carrier,
-    /// The account or the connection, which hardly depend on the number.
+    /// An account or connection fault, which is largely independent of the number.
     Account,
 }
 
 /// What preceded a final response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SetupPhase {
-    /// It came at once, without an 18x.
+    /// It arrived immediately, without an 18x.
     Instant,
-    /// It came later, without an 18x.
+    /// It arrived after a delay, without an 18x.
     Delayed,
     /// Ringing or early media.
     Alerting,

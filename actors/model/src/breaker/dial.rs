@@ -1,4 +1,4 @@
-//! What automatic calls and their items remember for the breakers.
+//! The circuit breaker state of automatic calls and their items.
 
 use std::fmt;
 
@@ -30,7 +30,7 @@ pub struct AutoDial {
     pub bot_active_at: Option<TimeMs>,
 }
 
-/// What the carrier has said on one leg.
+/// The carrier's responses on one leg.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DialProgress {
     pub leg: LegId,
@@ -65,11 +65,12 @@ pub struct Refunds {
     pub first: Option<CallId>,
     /// Calls that a carrier failed.
     pub count: u32,
-    /// Those of them that point to the number.
+    /// The subset attributed to the number.
     pub strikes: u32,
-    /// Calls that disturbed the callee.
+    /// Calls that rang the callee.
     pub rung: u32,
-    /// The status of the last failure that was put down to the number. Its repetition says nothing about the trunk.
+    /// The status of the last failure that was attributed to the number. A repeat of it does not count against the
+    /// trunk.
     pub known_status: Option<u16>,
 }
 
@@ -101,7 +102,7 @@ pub struct DialHold {
     /// The provider that is available first.
     pub provider: CallProvider,
     pub cause: HoldCause,
-    /// When to ask again.
+    /// When to retry.
     pub until: TimeMs,
 }
 
@@ -130,7 +131,7 @@ impl fmt::Display for DialHold {
 }
 
 impl Refunds {
-    /// A refund for a call that may have disturbed the callee, unless the item has had too many.
+    /// A refund for a call that may have rung the callee, unless the item has had too many.
     pub fn rung_refund(self, reason: String) -> Option<Refund> {
         let rung = self.rung + 1;
         (rung <= limits::RUNG_REFUNDS).then_some(Refund {

@@ -86,7 +86,7 @@ pub struct FailedItem {
     pub item: u64,
     /// Its last leg.
     pub leg: LegId,
-    /// Its failures that could be nobody's but the provider's.
+    /// Its failures that are certainly the provider's fault.
     pub certain: usize,
     /// It also failed before the provider accepted another call.
     pub is_suspect: bool,
@@ -132,7 +132,7 @@ impl BreakerRow {
         self.streak.insert(place, failed);
     }
 
-    /// True if a 180, or a bot's first response, is more than any of the failed calls got.
+    /// True if a 180, or a bot's first response, is more progress than any of the failed calls made.
     pub fn is_cleared_by_progress(&self) -> bool {
         !self.streak.is_empty() && self.streak.iter().all(|one| !one.is_late) && self.run_status().is_none()
     }

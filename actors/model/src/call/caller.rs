@@ -1,4 +1,4 @@
-//! The caller, and what a far end is shown of it.
+//! Caller identity and caller ID presentation.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,14 +11,13 @@ pub struct Caller {
     pub number: String,
     /// Display name, may be empty.
     pub display: String,
-    /// The extension that proved itself; `None` for anonymous and trunk callers.
+    /// The authenticated extension; `None` for anonymous and trunk callers.
     pub extension: Option<Extension>,
     pub trunk: Option<TrunkName>,
-    /// The number with its country code, by the tenant's rules; `None` if it cannot have one, such
-    /// as the number of an extension.
+    /// The number normalised by the tenant's rules; `None` if it has no E.164 form, such as an extension.
     pub e164: Option<E164>,
-    /// The caller asked not to be shown (RFC 3323): the number stays in our records, and no
-    /// phone is told the number or the name.
+    /// The caller requested privacy (RFC 3323). The number is stored in the CDR, but neither number nor name is
+    /// presented to phones.
     pub hidden: bool,
 }
 
@@ -27,9 +26,8 @@ impl Caller {
         Self { number: extension.to_string(), extension: Some(extension), ..Self::default() }
     }
 
-    /// True when it is known who calls: the extension answered a challenge, or the call came
-    /// from the address of a trunk or fixed device. Anybody else may write any number into
-    /// From.
+    /// True if an extension passed digest authentication, or the call came from the address of a trunk or static
+    /// device. Any other From header may be spoofed.
     pub fn is_authenticated(&self) -> bool {
         self.extension.is_some() || self.trunk.is_some()
     }
@@ -42,6 +40,6 @@ pub struct PresentedCallerId {
     pub number: String,
     /// Display name, may be empty.
     pub display: String,
-    /// A phone is told neither; a trunk is told the number as asserted and private (RFC 3325).
+    /// Phones get neither; trunks get the number as a private asserted identity (RFC 3325).
     pub hidden: bool,
 }

@@ -1,4 +1,4 @@
-//! The record of a call that has ended, with every leg.
+//! Call detail records (CDRs).
 
 use std::collections::BTreeSet;
 
@@ -28,29 +28,28 @@ use crate::targets::canary::CanaryMark;
 use crate::time::TimeMs;
 
 named_enum! {
-    /// Between whom a call went.
+    /// The direction of a call.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum CdrDirection {
-        /// From outside to the house.
+        /// Inbound.
         In = "in",
-        /// From the house to somebody outside.
+        /// Outbound.
         Out = "out",
-        /// From outside through the house to somebody outside.
+        /// Trunk to trunk.
         Through = "through",
-        /// Between phones of the house.
+        /// Extension to extension.
         Internal = "internal",
     }
 }
 
 named_enum! {
-    /// The side that has answered a call.
+    /// What answered a call.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum AnsweredBy {
-        /// Somebody who talked with the caller.
         Person = "person",
-        /// A mailbox, into which the caller could speak.
+        /// Voicemail.
         Mailbox = "mailbox",
-        /// The exchange itself: a menu, an announcement, a feature code.
+        /// The PBX itself: an IVR menu, announcement or feature code.
         Exchange = "exchange",
     }
 }
@@ -65,7 +64,7 @@ pub struct QueueWait<'r> {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CdrRow {
-    /// Its id; also its place in the list, since ids rise with the log.
+    /// Ids increase with the log, so they also order the CDRs.
     pub id: CdrId,
     pub call: CallId,
     pub tenant: TenantId,
@@ -73,23 +72,22 @@ pub struct CdrRow {
     pub from: String,
     /// Dialled number.
     pub to: String,
-    /// How many letters at the beginning of `to` only get a line outside, in a call that was refused. Its legs may not
-    /// say so, because no trunk was tried.
+    /// The length of the outside line access code in `to`, for a rejected call. It cannot be derived from the legs if
+    /// no trunk was tried.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub line: usize,
-    /// Outgoing if a phone of ours called, or if the exchange called back.
+    /// Outbound if an extension or the switch placed the call.
     pub direction: Direction,
-    /// The callback that the call was an attempt of, if it was one.
+    /// The callback that the call attempted, if any.
     pub callback: Option<CallId>,
     pub customer: Option<CustomerId>,
     /// When it arrived.
     pub started_at: TimeMs,
     /// When it entered the queue.
     pub queued_at: Option<TimeMs>,
-    /// When two-way talk began.
+    /// When talk time started.
     pub answered_at: Option<TimeMs>,
     pub ended_at: TimeMs,
-    /// Length of two-way talk.
     pub talk_ms: u64,
     pub queue: Option<QueueName>,
     /// The agent who answered in that queue; without a queue, the one who placed or answered the call.
@@ -99,40 +97,40 @@ pub struct CdrRow {
     pub disposition: Disposition,
     /// Final SIP status towards the caller and Q.850 cause.
     pub cause: Cause,
-    /// Queues left for another destination by rule, oldest first.
+    /// Queues that it left for another destination, oldest first.
     pub exits: Vec<QueueExit>,
-    /// Transfers that its parties asked for, oldest first.
+    /// Requested transfers, oldest first.
     pub transfers: Vec<Transfer>,
-    /// Its parts, in the order in which they began.
+    /// Its segments, in start order.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub segments: Vec<Segment>,
-    /// Forwards that led nowhere, oldest first.
+    /// Failed forwards, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub not_forwarded: Vec<ForwardInfo>,
-    /// Every leg it had, without checkpoints and without supervisors who only listened.
+    /// All legs except monitors, without their checkpoints.
     pub legs: Vec<LegRow>,
-    /// The call in which a party of this one talked on.
+    /// The call to which one of its parties was moved.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub joined: Option<CallId>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub recording: Option<RecordingId>,
-    /// Its caller did not want to be recorded, or a party has come from a call that is not to be recorded.
+    /// The caller opted out of recording, or a party came from a call that must not be recorded.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub recording_refused: bool,
-    /// Menus and flows in which its callers were, oldest first.
+    /// The IVR menus and flows traversed, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub menus: Vec<MenuVisit>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub survey: Option<Survey>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub data: Variables,
-    /// Outcomes and note of its agents. They may still change.
+    /// The agents' outcomes and note, which may still change.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub summary: WrapUpSummary,
-    /// The client company for which it was answered.
+    /// The client that it belongs to.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,
-    /// Facts of it that figures count, oldest first.
+    /// The events counted in statistics, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub counted: Vec<CountedFact>,
     /// Why the caller had to wait in the last queue.
@@ -146,13 +144,13 @@ pub struct CdrRow {
     pub outage: Option<OutageEncounter>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub canaries: Vec<CanaryMark>,
-    /// The trunk over which the caller came.
+    /// The inbound trunk.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub trunk: Option<TrunkName>,
-    /// The task of a campaign for which the customer was called.
+    /// The campaign task of an outbound call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub task: Option<CallTask>,
-    /// The person outside was erased. What is left is a call of the house, so that sums and bills still agree.
+    /// The external party's personal data was erased. The CDR remains, so that totals and bills still match.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_erased: bool,
     /// Each agent's outcome counts. In a CDR of feature level 1 only the last one does.
@@ -183,8 +181,8 @@ pub struct CdrRow {
 }
 
 impl CdrRow {
-    /// The record of `call`, ended now with `ending`. It speaks of the last queue, or else of the
-    /// first talk.
+    /// Builds the CDR of a call that ends at `now`. Its queue fields describe the last queue, or else the first
+    /// connection.
     pub fn from_call(id: CdrId, call: &CallRow, now: TimeMs, ending: (Disposition, Cause)) -> Self {
         let before = || call.transferred_talks();
         let last = Talk::for_call(call, now);
@@ -196,19 +194,19 @@ impl CdrRow {
             Some(talk) if last.queue.is_none() || is_rescue && last.answered_at.is_none() => talk.clone(),
             _ => last,
         };
-        // A customer who is called back becomes the caller with the answer.
+        // A callback's customer becomes the caller on answering.
         let is_reached = call.legs.iter().any(|leg| leg.role == LegRole::Caller);
         let ending = match ending.0 {
-            // The customer has given up nothing.
+            // A customer who was never reached has not abandoned.
             Disposition::Abandoned if call.callback.is_some() && !is_reached => (Disposition::NoAnswer, ending.1),
-            // The callee of an IVR campaign was not waiting for anybody.
+            // The callee of an IVR campaign was not waiting for an agent.
             Disposition::Abandoned if call.is_unattended() && !call.menus.is_empty() && talk.queue.is_none() => {
                 match is_machine(&call.data.variables) {
                     true => (Disposition::NoAnswer, Cause::NORMAL),
                     false => (Disposition::Answered, Cause::NORMAL),
                 }
             }
-            // The parties have talked, whatever became of a transfer.
+            // The call was answered, regardless of the transfer's result.
             Disposition::Abandoned
             | Disposition::Busy
             | Disposition::NoAnswer
@@ -220,7 +218,7 @@ impl CdrRow {
             }
             _ => ending,
         };
-        // An agent who calls for a campaign is the caller, and no queue has offered the call.
+        // In a campaign call the agent is the caller, so no queue offer names them.
         let own = call.task.as_ref().filter(|task| task.has_agent() && talk.answered_at.is_some());
         let caller = own.map(|task| task.agent.clone());
         let menus = call.menus.iter().cloned().map(|mut visit| {
@@ -289,22 +287,21 @@ impl CdrRow {
         }
     }
 
-    /// True if the exchange has rung the phones of the extension that was to call, and nobody answered there, or an
-    /// agent skipped a preview: the other party was never called, and has noticed nothing.
+    /// True if a click-to-dial extension did not answer, or an agent skipped a preview. The other party was never
+    /// dialled.
     pub fn is_unanswered_originate(&self) -> bool {
         let is_own = |leg: &LegRow| matches!(&leg.role, LegRole::Extension(own) if own.as_str() == self.from);
         let is_skipped = self.task.as_ref().is_some_and(|task| task.is_preview);
         is_skipped || self.answered_at.is_none() && !self.legs.is_empty() && self.legs.iter().all(is_own)
     }
 
-    /// True if a phone of the house has called somebody outside, or was to do so. Otherwise the customer is the caller.
+    /// True if an extension called, or was to call, an external party. Otherwise the customer is the caller.
     pub fn is_outbound(&self) -> bool {
         let is_out = self.direction == Direction::Out && self.callback.is_none();
         is_out && (self.is_unanswered_originate() || self.legs.iter().any(LegRow::is_outside_party))
     }
 
-    /// The number that called, and the one that was called. A customer who is called back sees the number that the
-    /// customer had dialled.
+    /// The calling and called numbers. A callback presents the number that the customer originally dialled.
     pub fn calling_and_called(&self) -> (&str, &str) {
         match self.callback {
             Some(_) => (&self.to, &self.from),
@@ -315,8 +312,8 @@ impl CdrRow {
         }
     }
 
-    /// The trunk over which the call went outside: the one that answered, or the last that was tried. `None` if
-    /// the house has answered while phones outside only rang.
+    /// The outbound trunk that answered, or else the last one tried. `None` if an internal party answered while
+    /// external phones only rang.
     pub fn outbound_trunk(&self) -> Option<&TrunkName> {
         let legs = self.legs.iter().filter(|leg| leg.external.is_none() || leg.answered_at.is_some() && !leg.late);
         let legs = legs.filter_map(|leg| Some((leg.answered_at, leg.role.trunk()?.0)));
@@ -326,11 +323,10 @@ impl CdrRow {
         went.map(|(_, name)| name)
     }
 
-    /// Between whom the call went.
     pub fn direction(&self) -> CdrDirection {
         let goes_out = self.outbound_trunk().is_some() || self.is_undialled_outbound;
         match (self.callback, self.direction) {
-            // The customer has called over a trunk before.
+            // The customer's original call came over a trunk.
             (Some(_), _) if self.trunk.is_some() || goes_out => CdrDirection::Out,
             (Some(_), _) => CdrDirection::Internal,
             (None, Direction::Out) if goes_out => CdrDirection::Out,
@@ -340,7 +336,7 @@ impl CdrRow {
         }
     }
 
-    /// The side that has answered; `None` for a call that ended otherwise.
+    /// What answered the call; `None` if it was not answered.
     pub fn answered_by(&self) -> Option<AnsweredBy> {
         if self.first_answered_at().is_some() {
             return Some(AnsweredBy::Person);
@@ -353,8 +349,8 @@ impl CdrRow {
         })
     }
 
-    /// True if somebody who called the house has left before an answer, or a customer who was called back and waited. A
-    /// phone of the house that hangs up while it rings outside is none.
+    /// True if an inbound caller, or a waiting callback customer, hung up before the answer. An extension that cancels
+    /// an outbound call does not count.
     pub fn is_abandoned(&self) -> bool {
         self.disposition == Disposition::Abandoned && !self.is_outbound()
     }
@@ -364,7 +360,7 @@ impl CdrRow {
         self.legs.iter().any(is_legs) || self.trunk.as_ref().is_some_and(|own| own.as_str() == name)
     }
 
-    /// The talks that ended with a transfer.
+    /// The connections that ended in a transfer.
     pub fn transferred_talks(&self) -> impl Iterator<Item = &Talk> {
         self.transfers.iter().filter_map(|one| one.talk.as_ref())
     }
@@ -461,7 +457,7 @@ impl CdrRow {
     }
 }
 
-/// A dialled number without the digits before it that only get a line outside: the number that was called.
+/// Strips the outside line access code from a dialled number.
 pub(crate) fn strip_access_code<'t>(dialled: &'t str, legs: &[LegRow]) -> &'t str {
     let mut numbers = legs.iter().filter_map(|leg| Some(leg.role.trunk()?.1));
     let called = numbers.find(|number| dialled.ends_with(*number)).map(str::len);
@@ -470,7 +466,7 @@ pub(crate) fn strip_access_code<'t>(dialled: &'t str, legs: &[LegRow]) -> &'t st
     called.unwrap_or(dialled)
 }
 
-/// The record of a call that has ended; `None` if it is still live, or too old to be kept.
+/// Reads a call's CDR; `None` if the call is still live or the CDR has expired.
 pub fn read_cdr(rows: &(impl RowsRead + ?Sized), call: CallId) -> Option<CdrRow> {
     let key = rows.get(Table::CdrByCall, &call.0.to_be_bytes())?;
     decode_row(&rows.get(Table::Cdr, &key)?)

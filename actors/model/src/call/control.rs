@@ -71,7 +71,7 @@ impl DtmfSequence {
 /// A sequence that the call's owner is to play.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QueuedDtmf {
-    /// Rises with the log.
+    /// Increases with the log.
     pub serial: u64,
     /// The call's epoch. A later owner skips the sequence, since repeated digits are worse than missing ones.
     pub epoch: u32,
@@ -83,7 +83,7 @@ pub struct QueuedDtmf {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum ControlError {
-    /// The first party of a customer-first call is not beyond a trunk.
+    /// The first party of a customer-first call is not external.
     #[error("a customer-first call needs an external number that an outbound route matches")]
     NotExternal,
     /// The customer has opted out.

@@ -1,5 +1,5 @@
-//! Call data (attached data): what the carrier and the IVR learned about a call. It follows the
-//! caller through queues, transfers and callbacks, and ends up in the CDR.
+//! Call data (attached data): variables from the carrier and the IVR. It follows the caller through queues, transfers
+//! and callbacks, and ends up in the CDR.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use crate::call::CallRow;
 
 /// The last number that diverted the call to us.
 pub const DIVERTED_FROM: &str = "diverted_from";
-/// Why it did, as in RFC 5806 §4.
+/// The diversion reason (RFC 5806 §4).
 pub const DIVERSION_REASON: &str = "diversion_reason";
 /// The number that the caller dialled, before any diversion.
 pub const ORIGINALLY_CALLED: &str = "originally_called";
@@ -31,10 +31,10 @@ pub struct CallData {
     /// Variables from the carrier and the IVR.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub variables: Variables,
-    /// Skills that a flow asked for, in addition to the queue's.
+    /// Skills that a flow requires in addition to the queue's.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub skill: SkillRule,
-    /// What a flow added to the weight of the customer's tier.
+    /// The priority that a flow added to the weight of the customer's tier.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub priority: i64,
     /// A flow identified the customer, so the caller ID no longer does.

@@ -1,4 +1,4 @@
-//! External legs: outside numbers that ring as Follow Me destinations, ring group members or agents.
+//! External legs: PSTN numbers that ring as Follow Me destinations, ring group members or agents.
 //!
 //! With answer confirmation, such a leg counts as ringing until its user presses 1. Its 200 sets `connected_at`, which
 //! billing reads; only the confirmation sets `answered_at`.
@@ -28,7 +28,7 @@ pub struct ExternalLeg {
 }
 
 impl LegRow {
-    /// The role for signalling, channels and billing: the trunk for an agent on an outside number.
+    /// The role for signalling, channels and billing: the trunk for an agent on an external number.
     pub fn transport_role(&self) -> &LegRole {
         self.external.as_ref().and_then(|external| external.trunk_role.as_ref()).unwrap_or(&self.role)
     }
@@ -57,7 +57,7 @@ impl LegRow {
         Some(self.external.as_ref()?.first.unwrap_or(self.id))
     }
 
-    /// True for a trunk leg to a third party, rather than to the outside phone of a user.
+    /// True for a trunk leg to a third party, rather than to a user's external phone.
     pub fn is_outside_party(&self) -> bool {
         matches!(self.role, LegRole::Trunk(..)) && self.external.is_none()
     }

@@ -1,4 +1,4 @@
-//! Paths of signalling: how a far end is reached.
+//! SIP flows: the transport path to a far end.
 
 use std::net::SocketAddr;
 
@@ -11,27 +11,27 @@ named_enum! {
     /// Transport protocol of a flow.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
     pub enum Transport {
-        /// Datagrams.
+        /// UDP.
         Udp = "udp",
-        /// A connection.
+        /// TCP.
         Tcp = "tcp",
-        /// An encrypted connection.
+        /// TLS over TCP.
         Tls = "tls",
-        /// A WebSocket of a browser (RFC 7118).
+        /// WebSocket (RFC 7118).
         Ws = "ws",
-        /// An encrypted WebSocket of a browser.
+        /// WebSocket over TLS.
         Wss = "wss",
     }
 }
 
 impl Transport {
-    /// True if nobody on the way can read or change what is sent.
+    /// True if the transport is encrypted.
     pub fn is_secure(self) -> bool {
         matches!(self, Self::Tls | Self::Wss)
     }
 }
 
-/// The path a phone was last heard on.
+/// The flow on which a phone last sent a request.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct FlowRef {
     pub transport: Transport,
@@ -39,12 +39,12 @@ pub struct FlowRef {
     pub local: SocketAddr,
     /// The phone's address as seen by us.
     pub remote: SocketAddr,
-    /// Number of the connection on the node that accepted it; `None` for datagrams.
+    /// The connection id on the accepting node; `None` for UDP.
     pub connection: Option<u64>,
-    /// The node that heard it. Only there does `connection` mean anything.
+    /// The receiving node. `connection` is valid only there.
     pub node: NodeId,
-    /// Proxies between us and the phone, the nearest first (Path, RFC 3327). Each request to the
-    /// phone names them as its route.
+    /// Proxies between us and the phone, nearest first (Path, RFC 3327). They form the route set of requests to the
+    /// phone.
     pub path: Vec<String>,
 }
 
@@ -52,6 +52,6 @@ pub struct FlowRef {
 pub struct LegTarget {
     /// Request URI.
     pub uri: String,
-    /// Path to a registered phone; `None` when the URI is resolved as it stands.
+    /// The flow to a registered phone; `None` to resolve the URI instead.
     pub flow: Option<FlowRef>,
 }

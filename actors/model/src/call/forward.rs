@@ -1,5 +1,4 @@
-//! How a call came to a party that the caller did not dial: an extension or its phone forwarded it
-//! there, or somebody passed the caller on.
+//! How a call reached a party that was not dialled: by forwarding or by transfer.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,12 +8,12 @@ use crate::pbx::forwarding::ForwardWhen;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Why")]
 pub enum ForwardReason {
-    /// A phone that rang named another number.
+    /// A ringing phone redirected the call.
     #[default]
     Phone,
-    /// The extension forwards such calls.
+    /// The extension's forwarding setting applied.
     Set(ForwardWhen),
-    /// A party of the talk passed the caller on.
+    /// A party transferred the caller.
     Transfer,
     FollowMe,
 }
@@ -30,17 +29,17 @@ impl ForwardReason {
     }
 }
 
-/// Why a party is rung that the caller did not dial, and which extension pays for that.
+/// Why a party that was not dialled is called, and which extension is charged.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Forwarded")]
 pub struct ForwardInfo {
-    /// The extension that sent the call there.
+    /// The forwarding extension.
     pub by: Extension,
-    /// The number to which it did.
+    /// The forwarding target.
     pub to: String,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub why: ForwardReason,
-    /// Those who forwarded the call before, the first one first.
+    /// Previous forwarders, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub earlier: Vec<Forwarder>,
 }
@@ -52,12 +51,12 @@ pub struct Forwarder {
 }
 
 impl ForwardInfo {
-    /// The call came to `by` as `via` says, or was meant for it, and goes on to `to`.
+    /// A forward from `by` to `to`. `via` is the forward that led to `by`, if any.
     pub fn new(by: &Extension, to: &str, why: ForwardReason, via: Option<&Self>) -> Self {
         Self { by: by.clone(), to: to.to_owned(), why, earlier: via.map(Self::forwarders).unwrap_or_default() }
     }
 
-    /// All who forwarded the call, the first one first. Somebody who passed the caller on is none.
+    /// All forwarders, oldest first, excluding transferors.
     pub fn forwarders(&self) -> Vec<Forwarder> {
         let last = Forwarder { by: self.by.clone(), why: self.why };
         let all = self.earlier.iter().cloned().chain([last]);
@@ -65,7 +64,7 @@ impl ForwardInfo {
     }
 }
 
-/// Where the phones of an extension send the call.
+/// The targets to which an extension's phones forward the call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Forward")]
 pub struct ForwardTargets {
@@ -73,7 +72,7 @@ pub struct ForwardTargets {
     pub to: Vec<String>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub why: ForwardReason,
-    /// Those who forwarded the call to this extension, the first one first.
+    /// Forwarders before this extension, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub earlier: Vec<Forwarder>,
 }

@@ -1,4 +1,4 @@
-//! Callers who have proved nothing, or nothing but an address, as the row of their call knows them.
+//! The state of guests (unauthenticated callers), and of callers authenticated only by source address.
 
 use std::net::IpAddr;
 
@@ -9,41 +9,39 @@ use crate::ids::LegId;
 use crate::limits;
 use crate::time::TimeMs;
 
-/// Whether anything has come yet from a caller who has proved nothing.
+/// Whether a guest has shown any sign of being a real endpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Stranger")]
 pub enum GuestState {
-    /// Neither sound nor a key, nor a report about our sound.
+    /// No RTP, DTMF or RTCP report has been received.
     Silent,
-    /// Something has.
+    /// RTP, DTMF or an RTCP report has been received.
     Heard,
 }
 
-/// Whether the ACK of our answer has to prove that a caller is there. Over UDP anybody can forge the source address of
-/// an INVITE, by which trunks and fixed devices are known. A forger never gets our answer.
+/// Whether a caller must be verified by the ACK of our answer. Trunks and static devices are identified by source
+/// address, which can be spoofed over UDP, but a spoofer never receives our answer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AckProof {
-    /// No: the caller is known by more than that, or by nothing.
+    /// The caller has stronger authentication, or none at all.
     #[default]
     Unneeded,
-    /// It has to.
+    /// The ACK is required.
     Awaited,
-    /// It has to, and answers to calls over this trunk have lately had none.
+    /// The ACK is required, and recent answers on this trunk went unacknowledged.
     Doubted,
 }
 
 impl Cause {
-    /// Nothing has come from a caller who has proved nothing, and no agent was left over (Q.850: recovery on timer
-    /// expiry).
+    /// A guest stayed silent, and no agent was spare (Q.850: recovery on timer expiry).
     pub const UNHEARD: Self = Self::new(480, 102);
-    /// The source of a caller who has proved nothing has as many live calls as it may (Q.850: resource
-    /// unavailable).
+    /// A guest's source address has reached its limit of concurrent calls (Q.850: resource unavailable).
     pub const STRANGERS: Self = Self::new(503, 47);
 }
 
 impl CallRow {
-    /// The leg of a silent stranger: a caller who has come to a queue, has proved nothing, and from whom nothing
-    /// has come yet. A party that was passed on has talked with somebody before.
+    /// The leg of a queued guest from whom nothing has been received. A transferred party never qualifies, having been
+    /// connected before.
     pub fn silent_guest_leg(&self) -> Option<LegId> {
         let is_silent = self.stranger == Some(GuestState::Silent) && self.transfers.is_empty();
         let is_served = self.visit.is_some() && !self.is_over();
@@ -51,8 +49,8 @@ impl CallRow {
         first.map(|first| first.id)
     }
 
-    /// True while a caller may be nobody but a forged address. The owner of the call ends a leg without ACK, so that an
-    /// answer of some age has one.
+    /// True while the caller's address may still be spoofed. The owner ends a leg that gets no ACK, so an answer that
+    /// is old enough was acknowledged.
     pub fn lacks_ack(&self, now: TimeMs) -> bool {
         let is_known = self.ack == AckProof::Unneeded || !self.transfers.is_empty();
         let first = self.caller().filter(|first| !is_known && first.is_live());
@@ -62,16 +60,16 @@ impl CallRow {
         })
     }
 
-    /// True while a caller waits for nothing but the ACK, which should have come by now.
+    /// True while the call waits only for an overdue ACK.
     pub fn is_ack_late(&self, now: TimeMs) -> bool {
         let first = self.caller().filter(|_| self.leg_awaiting_ack().is_some());
         let answered_at = first.and_then(|first| first.answered_at);
         answered_at.is_some_and(|at| now.since(at) >= limits::ACK_LATE_MS)
     }
 
-    /// True while a caller is in the call who has proved nothing and has come from this source.
+    /// True while a guest from this source address is on the call.
     pub fn has_guest_from(&self, source: IpAddr) -> bool {
-        // Most calls differ in this: all are asked when a stranger calls.
+        // Compare the source first: every call is checked whenever a guest calls.
         self.source == Some(source) && !self.is_over() && self.caller().is_some_and(LegRow::is_live)
     }
 }

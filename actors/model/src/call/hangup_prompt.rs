@@ -1,5 +1,5 @@
-//! What a caller was hearing when they hung up in a queue or IVR. Only the call's owner knows, because the progress of
-//! playback is not replicated.
+//! The audio that was playing when a caller hung up in a queue or IVR. Only the call's owner knows it, because playback
+//! progress is not replicated.
 
 use std::fmt;
 

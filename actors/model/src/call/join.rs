@@ -16,16 +16,16 @@ impl OtherLeg {
     pub const UNKNOWN: Self = Self { call: CallId(0), leg: LegId(0) };
 }
 
-/// How readily a leg goes on in another call: the first of two does.
+/// How readily a leg moves to another call. Of two legs, the one with the lower value moves.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Moves {
-    /// Somebody we have called.
+    /// A called party.
     Gladly,
-    /// A caller. The call is about this party, so it stays if the other one can go.
+    /// A caller. The call is about this party, so it stays if the other leg can move.
     IfNeeded,
     /// The customer of a queue or campaign call, whose attribution would stay behind.
     LastResort,
-    /// An agent, whose talk belongs to the queue of the call; or a caller who has proved nothing.
+    /// An agent, whose talk time belongs to the call's queue, or a guest.
     Never,
 }
 
@@ -38,7 +38,7 @@ impl CallRow {
         }
     }
 
-    /// The party at the far end of a leg, as another call names it.
+    /// The role that a leg takes in the call to which it moves.
     pub fn role_after_move(&self, leg: &LegRow) -> LegRole {
         let from = &self.from;
         match (&leg.role, &from.extension, &from.trunk) {

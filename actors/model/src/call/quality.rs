@@ -1,36 +1,34 @@
-//! How sound arrives: loss, jitter and round trip, and the score that people would give it.
+//! Media quality: packet loss, jitter, round-trip time and mean opinion score (MOS).
 //!
-//! The score is the mean opinion score (MOS) that the E-model estimates (ITU-T G.107). G.711 reaches
-//! 4.4. Below 3.6 many people are dissatisfied, below 3.1 nearly all (ITU-T G.109). The model takes
-//! from the best rating, 93.2,
+//! The MOS is estimated with the E-model (ITU-T G.107). G.711 reaches 4.4. Below 3.6 many users are dissatisfied, and
+//! below 3.1 nearly all (ITU-T G.109). Two impairments are subtracted from the best R-factor, 93.2:
 //!
-//! - for delay, by the approximation of Cole and Rosenbluth, "Voice over IP performance monitoring"
-//!   (2001);
-//! - for lost packets, by the factors that ITU-T G.113 Appendix I gives for G.711 with the concealment
-//!   of ITU-T G.711 Appendix I, which phones have.
+//! - delay, by the approximation of Cole and Rosenbluth, "Voice over IP performance monitoring" (2001);
+//! - packet loss, by the factors of ITU-T G.113 Appendix I for G.711 with packet loss concealment (ITU-T G.711 Appendix
+//!   I), which phones implement.
 //!
-//! Scores are whole hundredths, and ratings whole thousandths: every machine gets the same.
+//! Scores are integer hundredths and R-factors integer thousandths, so results are identical on every host.
 
 use serde::{Deserialize, Serialize};
 
-/// The rating of a connection without delay and loss, in thousandths.
+/// The R-factor without delay or loss, in thousandths.
 const RATING_BEST: i64 = 93_200;
 const SCORE_WORST: u16 = 100;
-/// The length of a packet: the listener is at least that much later.
+/// The packetization delay.
 const PACKET_US: i64 = 20_000;
-/// Delay beyond this disturbs a conversation much more.
+/// Beyond this one-way delay, the impairment grows much faster.
 const DELAY_EASY_US: i64 = 177_300;
 
-/// Some seconds of sound in one direction.
+/// The measurements of one direction over a few seconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct QualityInterval {
-    /// Packets that should have arrived.
+    /// Packets expected.
     pub packets: u32,
-    /// Those of them that did not.
+    /// Packets lost.
     pub lost: u32,
     /// Jitter (RFC 3550 §6.4.1) in microseconds.
     pub jitter_us: u32,
-    /// Time to the far end and back in microseconds; `None` if nobody has measured it.
+    /// The round-trip time; `None` if not measured.
     pub round_trip_us: Option<u32>,
 }
 
@@ -38,7 +36,7 @@ impl QualityInterval {
     /// Its mean opinion score in hundredths, from 100 to 440.
     pub fn mos(&self) -> u16 {
         let (packets, lost) = (i64::from(self.packets), i64::from(self.lost));
-        // The buffer that evens out the jitter is about twice as long as that.
+        // The jitter buffer adds about twice the jitter.
         let one_way_us = i64::from(self.round_trip_us.unwrap_or(0)) / 2;
         let delay_us = one_way_us + PACKET_US + 2 * i64::from(self.jitter_us);
         let late_us = (delay_us - DELAY_EASY_US).max(0);
@@ -53,12 +51,12 @@ impl QualityInterval {
     }
 }
 
-/// A figure over a whole call: the average, and the worst of its stretches.
+/// A metric over a whole call: the mean, and the worst interval.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Spread")]
 pub struct MeanAndWorst(pub u16, pub u16);
 
-/// The sound of a leg in one direction. All is 0 if nothing was measured.
+/// The quality of one direction of a leg; all 0 if not measured.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StreamQuality {
     /// Mean opinion score, in hundredths.
@@ -76,34 +74,34 @@ impl StreamQuality {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LegQuality {
-    /// Sound from the far end, as it arrives here.
+    /// The stream that we receive.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub from: StreamQuality,
-    /// Our sound, as the far end reports that it arrives there (RTCP).
+    /// The stream that we send, according to the far end's RTCP reports.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub to: StreamQuality,
-    /// Time to the far end and back, ms; 0 if it reports nothing.
+    /// The round-trip time; 0 without RTCP reports.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub round_trip_ms: MeanAndWorst,
-    /// How long nothing came from the far end though another party was to hear it, ms.
+    /// The time without RTP from the far end while another party was connected to it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub silent_ms: u64,
-    /// Nothing has ever come from it, though another party was to hear it.
+    /// No RTP ever arrived, although another party was connected to it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub no_sound: bool,
 }
 
-/// The sound of a leg now, as the owner of its call tells it to the other nodes.
+/// A leg's current quality, as the call's owner reports it to other nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LiveQuality {
     pub so_far: LegQuality,
-    /// Score of the last seconds, of the worse direction; 0 if not known.
+    /// The MOS of the worse direction over the last few seconds; 0 if unknown.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub mos: u16,
-    /// Nothing comes from the far end, though another party is to hear it.
+    /// No RTP is arriving, although another party is connected to the leg.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_silent: bool,
-    /// The far end reports that nothing arrives there.
+    /// The far end reports that it receives no RTP.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub hears_nothing: bool,
     /// Our latest report on the far end's audio.
@@ -148,19 +146,19 @@ impl RtcpReport {
     }
 }
 
-/// Adds up the stretches of one direction.
+/// Aggregates the intervals of one direction.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct QualityAccumulator {
     packets: u64,
     lost: u64,
     loss_worst: u16,
-    /// The difference of each score to 5, so that the highest value is the worst.
+    /// 5 minus each MOS, so that the highest value is the worst.
     lack: Mean,
     jitter_us: Mean,
     round_trip_us: Mean,
 }
 
-/// Adds up values of which the highest is the worst.
+/// Tracks the mean and the maximum, which is the worst value.
 #[derive(Clone, Copy, Debug, Default)]
 struct Mean {
     count: u64,
@@ -180,7 +178,7 @@ impl Mean {
         (self.sum + self.count / 2) / self.count.max(1)
     }
 
-    /// Microseconds as milliseconds.
+    /// Converts from microseconds to milliseconds.
     fn spread_ms(&self) -> MeanAndWorst {
         let ms = |us: u64| narrow(us.saturating_add(500) / 1_000);
         MeanAndWorst(ms(self.average()), ms(self.worst))
@@ -195,7 +193,7 @@ fn permille(part: u64, whole: u64) -> u16 {
     narrow((part.saturating_mul(1_000) + whole / 2) / whole.max(1))
 }
 
-/// The highest score that anything can have, in hundredths.
+/// The top of the MOS scale, in hundredths.
 const SCORE_MAX: u16 = 500;
 
 impl QualityAccumulator {

@@ -1,4 +1,4 @@
-//! A call's stay in a queue: its place, the offers to agents, and why it left.
+//! A call's queue entry: its position, its offers to agents, and its exit.
 
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
@@ -6,11 +6,11 @@ use strowger_types::named_enum;
 use crate::ids::{AgentId, BlobId, Extension, QueueName};
 use crate::time::TimeMs;
 
-/// A committed choice: this call rings at this agent until then.
+/// A committed offer of the call to an agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Offer {
     pub agent: AgentId,
-    /// When it is missed.
+    /// The ring timeout.
     pub until: TimeMs,
 }
 
@@ -19,49 +19,45 @@ pub struct Offer {
 #[serde(rename = "PassedOver")]
 pub struct SkippedAgent {
     pub agent: AgentId,
-    /// Until then the agent is not asked again, even if no other agent is at work; `None`
-    /// afterwards.
+    /// The agent gets no new offer until then, even if no other agent is working; `None` afterwards.
     pub until: Option<TimeMs>,
 }
 
-/// A call's stay in a queue.
+/// A call's state in a queue.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Visit")]
 pub struct QueueEntry {
     pub queue: QueueName,
-    /// Place: lower came earlier. Log order of the arrival.
+    /// The arrival order in the log; lower is earlier.
     pub order: u64,
     pub entered_at: TimeMs,
-    /// From when on the wait counts for score, turn and steps: `entered_at`, or the entry of
-    /// an earlier call whose place was taken up again.
+    /// The start of the wait for scoring, ordering and relaxation: `entered_at`, or that of an earlier call whose saved
+    /// position was restored.
     pub since: TimeMs,
-    /// This caller's part of the score, beside the queue's weight and the wait: the weight of the
-    /// tier, unless an operator gave another.
+    /// The caller's contribution to the score, in addition to the queue weight and wait time: the tier's weight, unless
+    /// an operator overrode it.
     pub priority: i64,
-    /// Steps of the queue's rule taken so far; each widens the choice of agents.
+    /// The relaxation step reached. Each step widens the agent pool.
     pub step: usize,
-    /// The agent who should best serve this caller: the last one who did, or the one who looks
-    /// after the customer.
+    /// The preferred agent: the last one to serve the caller, or the customer's account owner.
     pub preferred: Option<AgentId>,
-    /// Until then only the preferred agent may serve; `None` = anybody suitable.
+    /// The caller is reserved for the preferred agent until then; `None` allows any eligible agent.
     pub meant_until: Option<TimeMs>,
-    /// The offers under way: one, or several by ring-all.
+    /// The pending offers: one, or several with ring-all.
     pub offers: Vec<Offer>,
-    /// Agents who missed this caller. They are asked again only when every other suitable agent at
-    /// work has missed the caller too.
+    /// Agents who missed this caller. They get another offer only after every other eligible working agent has missed
+    /// the caller too.
     pub passed_over: Vec<SkippedAgent>,
     pub music: Option<BlobId>,
     pub advert: Option<BlobId>,
-    /// How often the caller asked for it.
+    /// How often the caller requested the advert.
     pub adverts: u32,
-    /// The wait that was to be expected when the call entered, ms; compared with the true
-    /// one when an agent answers.
+    /// The estimated wait on entry, which is compared with the actual wait at the answer.
     pub expected_ms: Option<u64>,
-    /// The extensions that forwarded the call here, the first one first.
+    /// The extensions that forwarded the call here, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub forwarded_by: Vec<Extension>,
-    /// By how much `priority` is lower than the caller's own: callers who have proved nothing stand behind the
-    /// others of their priority.
+    /// The amount deducted from `priority`, so that guests queue behind other callers of equal priority.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub put_back: i64,
     /// The caller lost an agent in a failover. The queue's statistics do not count this entry.
@@ -78,7 +74,7 @@ impl QueueEntry {
         Self { queue, order, entered_at, since, ..Self::default() }
     }
 
-    /// The caller's own priority, as lists show it.
+    /// The priority without the guest penalty, for display.
     pub fn own_priority(&self) -> i64 {
         self.priority.saturating_add(self.put_back)
     }
@@ -87,7 +83,7 @@ impl QueueEntry {
         self.offers.iter().find(|offer| offer.agent == *agent)
     }
 
-    /// How this caller was missed by an agent, if so.
+    /// The agent's entry among those who missed this caller, if any.
     pub fn missed_by(&self, agent: &AgentId) -> Option<&SkippedAgent> {
         self.passed_over.iter().find(|passed| passed.agent == *agent)
     }
@@ -97,13 +93,13 @@ named_enum! {
     /// Why a caller left a queue for another destination.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum ExitCause {
-        /// The caller had waited as long as the queue lets callers wait.
+        /// The queue's maximum wait expired.
         MaxWait = "max_wait",
-        /// As many waited as the queue takes.
+        /// The queue was full.
         Full = "full",
-        /// No agent who could serve the caller was at work.
+        /// No eligible agent was working.
         Unstaffed = "no_agents",
-        /// The caller pressed the key for it.
+        /// The caller pressed the exit digit.
         Key = "key",
         /// A command redirected the caller.
         Redirect = "redirect",

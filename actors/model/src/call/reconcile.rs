@@ -1,9 +1,8 @@
-//! The reconcile plan: what remains to be done so that the legs of a call match its row.
+//! Reconciliation: the effects that make a call's legs match its row.
 //!
-//! [`reconcile_plan`] is the only place that works it out. It compares a call's row with the legs as
-//! its owner sees them, and returns effects. It runs on every wake-up, after every event of a leg,
-//! and at intervals. Running it twice without a change in between returns nothing new, because the
-//! call actor notes each effect in the observed state as soon as it carries it out.
+//! [`reconcile_plan`] is the only place that computes them, by comparing the row with the owner's observed legs. It
+//! runs on every wake-up, after every leg event, and periodically. It is idempotent, because the call actor records
+//! each effect in the observed state as soon as it executes it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,18 +17,18 @@ use crate::voicemail::mailbox::MailboxAudio;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LegPhase {
-    /// Nothing done yet. An incoming leg: its INVITE is held, 100 sent.
+    /// The initial phase. Inbound: the INVITE is held, 100 sent.
     #[default]
     Fresh,
-    /// Out: INVITE sent.
+    /// Outbound: INVITE sent.
     Calling,
-    /// Out: it rings there. In: we sent 180 or 183.
+    /// Outbound: the far end is ringing. Inbound: 180 or 183 sent.
     Alerting,
-    /// In: ready to answer, proposed. Out: it answered, proposed.
+    /// The answer has been proposed. Inbound: ready to send 200. Outbound: the far end has answered.
     Proposed,
-    /// Our 200 or ACK is out; audio may flow.
+    /// Our 200 or ACK is sent, and media may flow.
     Up,
-    /// We sent CANCEL, BYE or a final answer and wait for its completion.
+    /// CANCEL, BYE or a final response is sent, and its transaction is pending.
     Ending,
     Gone,
 }
@@ -38,71 +37,66 @@ pub enum LegPhase {
 pub enum Audio {
     #[default]
     Silence,
-    /// The other leg, which hears this one as well.
+    /// A two-way bridge to another leg.
     Bridge(LegId),
-    /// These legs, added up. None of them need hear this one. The leg itself, alone, is an echo.
+    /// A one-way mix of these legs. A mix of only the leg itself is an echo.
     Mix(BTreeSet<LegId>),
     /// A prompt, once.
     Prompt(BlobId),
-    /// Words of the exchange itself, once.
+    /// A system announcement, once.
     Say(Language, Announcement),
-    /// An advert the caller asked for, once.
+    /// A requested advert, once.
     Advert(BlobId),
-    /// An announcement to the agent alone, before agent and caller hear each other, once.
+    /// A whisper announcement to the agent before bridging, once.
     Whisper(BlobId),
-    /// The announcement that the call is recorded, once.
+    /// The recording notice, once.
     Informs(BlobId),
-    /// A recording from so many milliseconds on, once. The last number rises each time that it begins
-    /// anew.
+    /// A recording from an offset in ms, once. The last field increases with each restart.
     Replay(RecordingId, u64, u32),
-    /// A prompt of a menu or flow, once. The number tells it from those before; 0 for an outage notice.
+    /// An IVR prompt, once. The number distinguishes it from earlier prompts; 0 for an outage notice.
     MenuPrompt(BlobId, u32),
-    /// A text with values, once. The number is that of the prompt, or 0 outside of menus and flows.
+    /// Text with substituted values, spoken once. The number is the prompt number, or 0 outside the IVR.
     Text(SpokenText, u32),
-    /// A sound in a mailbox, once. The number tells it from those before.
+    /// Voicemail audio, once. The number distinguishes it from earlier prompts.
     Mailbox(MailboxAudio, u32),
     /// Silence, while answering-machine detection analyses the leg.
     Amd(crate::amd::AmdPhase),
-    /// Music, without end.
+    /// Looped music.
     Music(BlobId),
     /// A confirmation tone, once.
     Tone(ConfirmationTone),
-    /// The report on a feature code, once.
+    /// The result of a feature code, once.
     Report(FeatureCodeReport),
     /// The fax modem, until its T.30 session ends.
     Fax,
-    /// A voice bot, which hears the leg as well. The number is that of the prompt.
+    /// A two-way stream to a voice bot, with the prompt number.
     Bot(u32),
-    /// A tone in a conference room, once: the party has come ([`ConfirmationTone::Done`]) or gone that the
-    /// number counts.
+    /// A conference entry ([`ConfirmationTone::Success`]) or exit tone, once. The number counts entries and exits.
     Notice(ConfirmationTone, u32),
-    /// The ringing tone, until something else is heard.
+    /// Ringback, until the audio changes.
     Ringing,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LegObserved {
-    /// It was resumed from its checkpoint.
     pub known: bool,
     pub phase: LegPhase,
     pub audio: Audio,
-    /// The leg of a caller was told that it rings after a far end had begun to send audio.
+    /// The caller was sent a provisional response for early media.
     pub told_early: bool,
-    /// The last report to it on the transfer it asked for.
+    /// The last transfer progress report sent on it.
     pub told: Option<TransferReport>,
-    /// The announcement before the bridge has been played to it, was cut short by key, or may have
-    /// been before the leg was resumed.
+    /// Its whisper announcement has been played or skipped by DTMF, or may have been before the leg was resumed.
     pub announced: bool,
-    /// The last party that has come to the conference room or gone, as far as the leg has heard a tone
-    /// for it.
+    /// The number of the last conference entry or exit tone played to it.
     pub noticed: u32,
-    /// It was told that a supervisor listens.
+    /// It has been notified of monitoring.
     pub overheard: bool,
-    /// It has heard that the call is recorded.
+    /// The recording notice has been played to it.
     pub informed: bool,
 }
 
-/// A call as its owner sees it.
+/// The owner's node-local view of a call.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CallObserved {
     pub legs: BTreeMap<LegId, LegObserved>,
@@ -110,48 +104,46 @@ pub struct CallObserved {
     pub greeted: bool,
     /// The outgoing leg that sends early media, if any.
     pub early: Option<LegId>,
-    /// The announcement for a waiting caller now; kept on this node only, because a new owner
-    /// begins anew.
+    /// The current queue announcement. It is node-local, because a new owner restarts the announcements.
     pub say: Option<(Language, Announcement)>,
-    /// Adverts played of those the caller asked for.
+    /// The number of requested adverts played.
     pub adverts: u32,
-    /// The far ends that are being recorded.
+    /// The legs being recorded.
     pub tape: Option<RecordedLegs>,
-    /// The prompt of a menu, flow or mailbox that the caller is answering, or has answered: it is heard no
-    /// more.
+    /// The IVR or voicemail prompt that the caller is answering or has answered, which stops its playback.
     pub answering: Option<u32>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Resume a leg that another owner has left: an unanswered caller, or a dialog. Or take one that
-    /// rings from another call of this node, or continue the INVITE of a former owner.
+    /// Resume a previous owner's leg: an unanswered caller, a dialog or a pending INVITE. Also adopts a ringing leg
+    /// from another call on this node.
     Resume(LegId),
     Invite(LegId),
-    /// Tell the caller that it rings.
+    /// Send 180 or 183 to the caller.
     Alert(LegId),
-    /// Make the caller's leg ready and propose its answer.
+    /// Prepare the caller's leg, and propose its answer.
     BuildAnswer(LegId),
     /// The caller's answer is committed: send 200.
     Answer(LegId),
     /// The far end's answer is committed: send ACK.
     Confirm(LegId),
-    /// End a leg: reject, CANCEL or BYE, whichever its phase asks for.
+    /// End a leg by rejection, CANCEL or BYE, depending on its phase.
     End(LegId, Cause),
-    /// Change what a leg hears.
+    /// Change a leg's audio.
     Hear(LegId, Audio),
-    /// Tell the far end how the transfer goes that it asked for.
+    /// Notify the transferor of the transfer's progress.
     Report(LegId, TransferReport),
-    /// Tell the far end whether a supervisor listens.
+    /// Notify the far end that monitoring has started or stopped.
     Overheard(LegId, bool),
-    /// Record these far ends from now on, and no others of the call; `None` = none at all.
+    /// Record exactly these legs from now on; `None` stops recording.
     Record(Option<RecordedLegs>),
-    /// Forget a leg that is over and of no interest any more.
+    /// Discard an ended leg.
     Drop(LegId),
 }
 
-/// The effects that bring the legs in line with `row`. `None` means that the call is over, so the
-/// legs that this node still has are ended.
+/// The effects that bring the legs in line with `row`. Without a row the call is over, so any remaining local legs are
+/// ended.
 pub fn reconcile_plan(row: Option<&CallRow>, observed: &CallObserved) -> Vec<Effect> {
     let mut effects = Vec::new();
     let tape = row.and_then(|row| row.recorded_legs(observed));
@@ -184,13 +176,13 @@ pub fn reconcile_plan(row: Option<&CallRow>, observed: &CallObserved) -> Vec<Eff
             let seen = observed.legs.get(&caller.id);
             seen.is_some_and(|seen| seen.known || seen.phase > LegPhase::Fresh)
         });
-    // The caller has left, which is being committed: no further phone is rung.
+    // Once the caller has hung up, ring no more phones while that is being committed.
     let caller = row.caller().filter(|leg| row.is_served_leg(leg));
     let left = caller.and_then(|caller| observed.legs.get(&caller.id)).is_some_and(|seen| seen.phase == LegPhase::Gone);
     for leg in &row.legs {
         let seen = observed.legs.get(&leg.id).cloned().unwrap_or_default();
         let step = leg_step(row, leg, &seen, (rings, observed.early.is_some()));
-        // A phone that is let go with the party it has passed on learns first that this worked.
+        // A transferor that is being released must first get the transfer's final report.
         let ends = matches!(step, Some(Effect::End(..)));
         let report =
             row.transfer_report_for(leg.id).filter(|report| seen.phase == LegPhase::Up && seen.told != Some(*report));
@@ -211,13 +203,12 @@ pub fn reconcile_plan(row: Option<&CallRow>, observed: &CallObserved) -> Vec<Eff
     effects
 }
 
-/// The next step of a leg. `rings` says whether a far end rings, `early` whether one sends audio
-/// before it answers.
+/// The next signalling effect for a leg. `is_ringing` is true if any far end rings, and `has_early_media` if one sends
+/// early media.
 fn leg_step(row: &CallRow, leg: &LegRow, seen: &LegObserved, (rings, early): (bool, bool)) -> Option<Effect> {
-    // A customer called back is a caller whom we have dialled, and somebody who took up a call has
-    // dialled us.
+    // The role does not give the direction: we dial a callback's caller, and a party that picks up a call dials us.
     let incoming = leg.target.is_none();
-    // Another node had it, or another call.
+    // It came from another node or another call.
     let moved = row.moved || leg.epochs > 0;
     match (leg.want, seen.phase) {
         (_, LegPhase::Gone | LegPhase::Ending) => None,
@@ -248,7 +239,7 @@ fn leg_step(row: &CallRow, leg: &LegRow, seen: &LegObserved, (rings, early): (bo
         (DesiredLegState::Alert, LegPhase::Fresh) if incoming && rings && row.is_ringing() => {
             Some(Effect::Alert(leg.id))
         }
-        // The first far end that rang sent no audio, and now one does.
+        // Early media has started after we sent 180.
         (DesiredLegState::Alert, LegPhase::Alerting) if incoming && early && !seen.told_early && row.is_ringing() => {
             Some(Effect::Alert(leg.id))
         }
@@ -267,18 +258,17 @@ fn leg_step(row: &CallRow, leg: &LegRow, seen: &LegObserved, (rings, early): (bo
     }
 }
 
-/// The announcement that an agent is to hear before the caller, or while the customer is dialled;
-/// `None` once it has been played.
+/// The whisper announcement for an agent, before bridging or while the customer is dialled; `None` once played.
 pub fn whisper_to_play(row: &CallRow, observed: &CallObserved) -> Option<BlobId> {
     let (agent, announcement) = row.pending_whisper()?;
     let seen = observed.legs.get(&agent);
     (!seen.is_some_and(|leg| leg.announced)).then_some(announcement)
 }
 
-/// True when a leg that has come this far can be made to hear this.
+/// True if the leg's phase allows this audio.
 fn hears(seen: &LegObserved, audio: &Audio) -> bool {
     match audio {
-        // Prompts and tones start when the far end can hear their first word.
+        // Prompts and tones wait for the answer, so that their start is not clipped.
         Audio::Prompt(_)
         | Audio::Say(..)
         | Audio::Advert(_)

@@ -1,7 +1,7 @@
-//! The parts of a call: who rang, waited, talked or held, with whom, and from when to when.
+//! Call segments: who rang, queued, talked or held, with whom and when.
 //!
-//! They are worked out from the row whenever it has changed, and from nothing else, so that no stage
-//! has to report them. A record shows them as the story of the call.
+//! They are derived solely from the row after each change, so no stage has to report them. The CDR shows them as the
+//! call's timeline.
 
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
@@ -12,22 +12,22 @@ use crate::limits;
 use crate::time::TimeMs;
 
 named_enum! {
-    /// The kind of a part of a call.
+    /// The kind of a call segment.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     pub enum SegmentKind {
         /// The phones of `party` ring.
         Ring = "ring",
         /// `party` waits in a queue.
         Queue = "queue",
-        /// Two parties hear each other.
+        /// Two parties are connected.
         Talk = "talk",
-        /// `party` holds the other one.
+        /// `party` has the other on hold.
         Hold = "hold",
         /// `party` is parked.
         Park = "park",
-        /// `party` asks another one before it passes the call on.
+        /// `party` consults another before a transfer.
         Consult = "consult",
-        /// `party` talks with several others, or is in a conference room.
+        /// `party` is in an ad hoc conference or a conference room.
         Conference = "conference",
     }
 }
@@ -39,12 +39,12 @@ pub struct Segment {
     pub with: Option<LegRole>,
     pub queue: Option<QueueName>,
     pub from: TimeMs,
-    /// When it ended; `None` while it goes on.
+    /// When it ended; `None` while in progress.
     pub to: Option<TimeMs>,
-    /// The party that hung up, declined or passed the other one on; `None` if the exchange ended it,
-    /// or if the call simply went on to its next part.
+    /// The party that hung up, declined or transferred; `None` if the switch ended it, or the call moved on to its next
+    /// segment.
     pub ended_by: Option<LegRole>,
-    /// The extensions that forwarded the call to this party or queue, the first one first.
+    /// The extensions that forwarded the call to this party or queue, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub forwarded_by: Vec<Extension>,
 }
@@ -79,7 +79,7 @@ impl Segment {
 }
 
 impl CallRow {
-    /// The segments of the call as they should be now; `None` if they already are.
+    /// The segments brought up to date; `None` if unchanged.
     pub fn updated_segments(&self, now: TimeMs) -> Option<Vec<Segment>> {
         let current = self.current();
         let is_over = |one: &Segment| one.to.is_none() && !current.iter().any(|now| now.is(one));
@@ -109,8 +109,8 @@ impl CallRow {
         self.closed(|one| one.to.is_none(), now)
     }
 
-    /// The segments, of which those that are over get their end. A talk in which the caller never
-    /// got our answer was none, and is left out.
+    /// The segments, with those that are over closed. Talk segments are dropped if the caller never received our
+    /// answer.
     fn closed(&self, is_over: impl Fn(&Segment) -> bool, now: TimeMs) -> Vec<Segment> {
         let was_passed_on = self.transfers.last().is_some_and(|last| last.talk.is_some());
         let was_no_talk = self.answered_at.is_none() && !was_passed_on;
@@ -164,7 +164,7 @@ impl CallRow {
             let parts = parts.into_iter().filter(|(_, with)| with.is_some());
             current.extend(parts.map(|(kind, with)| Current::new(kind, &asks.role, with)));
         }
-        // A party that asks is the one for which phones ring.
+        // During a consultation, phones ring on behalf of the consulting party.
         let rung_for = asks.map(|leg| &leg.role).or(caller);
         let rings = |leg: &&LegRow| {
             let is_rung = leg.target.is_some() && !leg.is_monitor();
@@ -185,8 +185,7 @@ impl CallRow {
         current
     }
 
-    /// The two legs whose far ends hear each other, or would if neither held. It is one talk also while somebody
-    /// types secret digits.
+    /// The two connected legs, whether or not on hold. Secure DTMF capture does not interrupt the segment.
     fn both_talking(&self) -> Option<(&LegRow, &LegRow)> {
         if self.whisper_leg().is_some() || self.is_multiparty() {
             return None;
@@ -196,8 +195,8 @@ impl CallRow {
         talking.next().zip(talking.next())
     }
 
-    /// When something began that goes on since the last change. An agent may hear an announcement
-    /// after the answer: the first talk counts from the answer.
+    /// The start time of a new segment. The first talk segment starts at the answer, even if a whisper announcement
+    /// followed it.
     fn began(&self, kind: SegmentKind, now: TimeMs) -> TimeMs {
         let is_talk = matches!(kind, SegmentKind::Talk | SegmentKind::Hold);
         let answered_at = self.answered_at.filter(|_| is_talk);
@@ -208,7 +207,7 @@ impl CallRow {
         answered_at.filter(|at| !is_later(at)).unwrap_or(now)
     }
 
-    /// The party that ended a segment by itself.
+    /// The party whose own action ended a segment.
     fn ended_by<'a>(&'a self, segment: &'a Segment) -> Option<&'a LegRole> {
         let has_left = |role: &&LegRole| {
             let mut own = self.legs.iter().filter(|leg| leg.role == **role).peekable();
@@ -223,7 +222,7 @@ impl CallRow {
             (Some(_), Some(_)) => None,
             (None, _) if segment.is_talk() => {
                 let last = self.transfers.last()?;
-                // A call that has joined another one is over, and yet nobody hung up.
+                // A call that was merged into another is over, although no party hung up.
                 let goes_on = !self.is_over() || self.joined.is_some();
                 let passed = last.at >= segment.from && goes_on;
                 let leg = self.leg(last.leg).filter(|_| passed)?;
@@ -240,7 +239,7 @@ fn forwarders(leg: &LegRow) -> Vec<Extension> {
     forwarders.map(|one| one.by).collect()
 }
 
-/// Forgets the oldest detail of a long call: a ring or a hold, or else its oldest part.
+/// At the segment limit, evicts the oldest finished ring or hold, or else the oldest segment.
 fn make_room(segments: &mut Vec<Segment>) {
     if segments.len() < limits::SEGMENTS_PER_CALL {
         return;

@@ -1,4 +1,4 @@
-//! The stage of a call, as data. Its behaviour is in the `stages` folder of its domain.
+//! The data of each call stage. Its behaviour is in the `stages` module of its domain.
 
 use serde::{Deserialize, Serialize};
 
@@ -19,67 +19,67 @@ use crate::site::RecordingOwner;
 use crate::time::TimeMs;
 use crate::voicemail::mailbox::{CallerRecording, GreetingKind, MailboxAudio};
 
-/// The stage that a call has reached. What each means stands in its file in `state/stages`.
+/// The current stage of a call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stage {
     Ringing(Ringing),
-    /// In a queue with music; `visit.offers` says which agents are being rung.
+    /// Queued. The call's queue entry lists the agents being rung.
     Waiting,
     Bridged(Bridged),
-    /// A tone says that there is no call to take up.
+    /// An error tone plays, because there is no call to pick up.
     Confirming(ConfirmationTone),
-    /// Over; legs are being cleared.
+    /// The call has ended, and its legs are being released.
     Clearing,
-    /// The caller hears an announcement, once; then the call ends.
+    /// An announcement plays once, then the call ends.
     Telling(FinalAnnouncement),
-    /// The customer of a callback is dialled; there is no caller's leg yet.
+    /// A callback's customer is being dialled; there is no caller's leg yet.
     Dialling(CallbackDial),
-    /// A callback rings at an agent; the customer is dialled when the agent has answered.
+    /// A callback is offered to an agent; the customer is dialled once the agent answers.
     Offering(CallbackOffer),
-    /// An extension is called so that it can begin a call.
+    /// Click-to-dial is ringing the calling extension.
     #[serde(rename = "Prompting")]
     Originating(Originating),
     Preview(Preview),
     /// The callee of a campaign or customer-first call rings, without an agent.
     Outdial(Outdial),
-    /// Answering-machine detection listens to the callee.
+    /// Answering-machine detection analyses the callee's audio.
     Detecting(MachineDetection),
-    /// That callee has answered, and waits for an agent.
+    /// The outdialled callee has answered, and waits for an agent.
     Connecting(AwaitingAgent),
-    /// No agent came in time.
+    /// No agent was available in time, so the abandon message plays.
     AbandonMessage(AbandonMessage),
-    /// The caller is about to take up another call.
+    /// The caller is about to pick up another call.
     #[serde(rename = "Fetching")]
     Pickup(Pickup),
     Parked(Parked),
-    /// A party is on hold while the other one asks a third.
+    /// One party is on hold while the other consults a third.
     Consulting(Consulting),
     Conference(Conference),
-    /// Somebody is to be let into a conference room.
+    /// The caller is prompted for a conference room's PIN.
     #[serde(rename = "Entering")]
     ConferencePin(ConferencePin),
-    /// The caller hears a recording.
+    /// A recording is played to the caller.
     Replaying(RecordingPlayback),
     #[serde(rename = "Guided")]
     Ivr(Box<Ivr>),
-    /// The caller hears a text.
+    /// Synthesised text is played to the caller.
     #[serde(rename = "Saying")]
     TtsPreview(TtsPreview),
     #[serde(rename = "Leaving")]
     VoicemailDeposit(VoicemailDeposit),
     #[serde(rename = "Collecting")]
     VoicemailRetrieval(VoicemailRetrieval),
-    /// An agent hears the message of a customer who is then called back.
+    /// A customer's voicemail is played to the agent who will call back.
     #[serde(rename = "Hearing")]
     VoicemailPreview(VoicemailPreview),
-    /// A phone that has dialled a feature code hears what holds now.
+    /// The result of a feature code is announced.
     Reporting(FeatureCodeReport),
     /// An agent enters a PIN to sign in on this phone.
     HotDesk(HotDesk),
-    /// One of two parties types secret digits.
+    /// Secure DTMF capture from one party of a two-party call.
     #[serde(rename = "Confiding")]
     SecureDtmf(SecureDtmf),
-    /// The caller is answered, and enters a queue with the ACK.
+    /// The caller has been answered, and enters a queue when the ACK arrives.
     Arriving(AwaitingAck),
     Paging(Paging),
     /// A trainee talks with a scripted caller.
@@ -103,7 +103,7 @@ pub struct MachineDetection {
 pub struct TrainingTurn {
     /// Prompts of the script that have been played.
     pub played: usize,
-    /// What the scripted caller is saying; `None` during the trainee's reply.
+    /// The scripted caller's current prompt; `None` during the trainee's reply.
     pub prompt: Option<BlobId>,
     /// The silence that ends the reply.
     pub silence_ms: u64,
@@ -133,9 +133,9 @@ pub struct OutageNotice {
     pub notice: Option<BlobId>,
     /// The language of the callback offer; `None` if there is no offer.
     pub offer: Option<Language>,
-    /// When the call continues at the latest.
+    /// The timeout, at which the call continues.
     pub until: TimeMs,
-    /// The queue that follows; `None` = wherever the dialled number leads.
+    /// The queue to enter next; `None` routes by the dialled number.
     pub next: Option<AwaitingAck>,
 }
 
@@ -149,19 +149,19 @@ pub struct HotDesk {
     pub until: TimeMs,
 }
 
-/// The caller enters a queue as soon as the ACK has come.
+/// The queue that the caller enters when the ACK arrives.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Arriving")]
 pub struct AwaitingAck {
     pub queue: QueueName,
-    /// Prompt played once there.
+    /// Played once on entry.
     pub greeting: Option<BlobId>,
     pub music: Option<BlobId>,
-    /// The extensions that forwarded the call there, the first one first.
+    /// The extensions that forwarded the call to the queue, oldest first.
     pub forwarded_by: Vec<Extension>,
 }
 
-/// Caller and this leg hear each other.
+/// The caller is bridged to `far`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Bridged {
     pub far: LegId,
@@ -172,15 +172,14 @@ pub struct Bridged {
 pub struct VoicemailRetrieval {
     pub mailbox: MailboxName,
     pub language: Language,
-    /// The messages in the order in which they are heard.
+    /// The messages in playback order.
     pub messages: Vec<RecordingId>,
-    /// Place of the present one among them.
+    /// The index of the current message.
     pub place: usize,
-    /// The sound or question that the owner hears now.
     pub step: RetrievalStep,
-    /// The sound of that.
+    /// The audio of the current step.
     pub hears: Option<MailboxAudio>,
-    /// How often the owner has not given an answer in a row.
+    /// Consecutive failed or missing inputs.
     pub failed: u32,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub greeting: GreetingKind,
@@ -198,42 +197,40 @@ pub struct VoicemailRetrieval {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "CollectingStep")]
 pub enum RetrievalStep {
-    /// Is asked for the PIN.
+    /// Prompting for the PIN.
     Pin,
-    /// Hears how many messages there are.
+    /// Announcing the number of messages.
     Counted,
-    /// Hears who has left the present message.
+    /// Announcing the sender of the current message.
     Announced,
-    /// Hears the message.
+    /// Playing the message.
     Played,
-    /// Hears which keys there are.
+    /// Playing the menu of message actions.
     Choices,
-    /// Dials the extension to which the message is passed on.
+    /// Collecting the extension to forward the message to.
     Dials,
-    /// Has heard all messages.
+    /// All messages have been played.
     NoMore,
-    /// Is asked to speak a greeting.
+    /// Prompting to record a greeting.
     Asked,
-    /// Speaks it, or has finished.
+    /// Recording or saving the greeting.
     Speaks(VoiceCapture),
     Options,
-    /// Enters or confirms a new PIN.
+    /// Collecting or confirming a new PIN.
     NewPin,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Conference {
-    /// The legs of the parties, in the order in which they came.
+    /// The participants' legs, in join order.
     pub parties: Vec<LegId>,
-    /// The name of the conference room in which they are: its number, or that of an extension's own room.
-    /// `None` for a talk to which others were added.
+    /// The room's name: its number, or that of an extension's personal room. `None` for an ad hoc conference.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub room: Option<String>,
-    /// How many parties have come to the room or gone since it was empty, as far as the others hear a
-    /// tone for it.
+    /// The number of entry and exit tones since the room was last empty.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub notices: u32,
-    /// The last of them has gone.
+    /// The latest tone is an exit tone.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub last_has_gone: bool,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -243,82 +240,81 @@ pub struct Conference {
     pub moderation: Option<Box<Moderation>>,
 }
 
-/// One of two parties types secret digits.
+/// Secure DTMF capture from one party of a two-party call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Confiding")]
 pub struct SecureDtmf {
-    /// The leg that talks with the first party of the call, before and afterwards.
+    /// The leg that is bridged to the first leg before and after the capture.
     pub far: LegId,
-    /// The leg of the party that types.
+    /// The leg that enters the digits.
     pub types: LegId,
-    /// The question, by its name in the site.
+    /// The name of the capture in the site.
     pub secret: String,
-    /// The question as it is heard.
+    /// The audio that prompts for the digits.
     pub sound: BlobId,
-    /// How long the first digit is awaited behind it, ms.
+    /// The first-digit timeout after the prompt.
     pub wait_ms: u64,
     pub failed: u32,
-    /// The result, which the party that has asked hears by a tone.
+    /// The result, which a tone signals to the requesting party.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub outcome: Option<SecureDtmfOutcome>,
-    /// When that tone is over at the latest.
+    /// The timeout of that tone.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub until: TimeMs,
 }
 
-/// The first party of the call is on hold, and another one asks a third.
+/// The first party is on hold while another consults a third.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Consulting {
-    /// The leg of the party that asks.
+    /// The consulting party's leg.
     pub asks: LegId,
-    /// The leg of the party that is asked; `None` while its number is being dialled.
+    /// The consulted party's leg; `None` while its number is being dialled.
     pub asked: Option<LegId>,
-    /// When the number must have been dialled.
+    /// The dialling timeout.
     pub until: TimeMs,
 }
 
-/// The meaning of the keys that a phone presses during a talk.
+/// How a phone's in-call DTMF digits are interpreted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum InCallDtmfMode {
-    /// One of these codes: it begins a question, ends it or a transfer, joins the three, records the talk, or asks for
-    /// secret digits.
+    /// One of these feature codes, which start a consultation, end it or a transfer, start a three-way conference,
+    /// record the call, or start secure capture.
     Codes(Vec<String>),
-    /// They are the number of the party to be asked.
+    /// The number to consult.
     Number,
-    /// They are to be these, the PIN of a conference room.
+    /// A conference room's PIN, with its expected value.
     Pin(String),
-    /// They are one of the PINs of a moderated room.
+    /// Either PIN of a moderated room.
     RoomPins {
-        /// That of participants; empty if they need none.
+        /// Empty if participants need no PIN.
         participant: String,
-        /// That of moderators.
         moderator: String,
     },
-    /// They are an agent's hot desking PIN.
+    /// An agent's hot desking PIN.
     AgentPin(PinHash),
 }
 
-/// The customer of a callback is dialled; there is no caller's leg yet.
+/// A callback's customer is being dialled; there is no caller's leg yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Dialling")]
 pub struct CallbackDial {
-    /// When the attempt is over.
+    /// The ring timeout of the attempt.
     pub until: TimeMs,
-    /// The leg of the agent who was rung first and waits for the customer's answer.
+    /// The leg of an agent who was rung first, and waits for the customer to answer.
     pub near: Option<LegId>,
 }
 
-/// Somebody is at the door of a conference room.
+/// The PIN prompt of a conference room.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Entering")]
 pub struct ConferencePin {
-    /// Its name: its number, or that of an extension's own room.
+    /// The room's name: its number, or that of an extension's personal room.
     pub room: String,
-    /// Wrong PINs typed so far.
+    /// Wrong PINs entered so far.
     pub wrong: u32,
-    /// The last one was wrong: the caller is told so, and asked again.
+    /// The last PIN was wrong, which is announced before prompting again.
     pub is_told: bool,
-    /// When the PIN must have been typed.
+    /// The input timeout.
     pub until: TimeMs,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub language: Language,
@@ -327,13 +323,13 @@ pub struct ConferencePin {
     pub is_optional: bool,
 }
 
-/// The caller is about to take up another call.
+/// The caller is about to pick up another call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Fetching")]
 pub struct Pickup {
-    /// That call.
+    /// The call to pick up.
     pub call: CallId,
-    /// The leg there whose place the caller takes; `None` for a call that rings or is parked.
+    /// The leg that the caller replaces; `None` for a ringing or parked call.
     pub replaces: Option<LegId>,
 }
 
@@ -341,20 +337,20 @@ pub struct Pickup {
 #[serde(rename = "Guided")]
 pub struct Ivr {
     pub run: ScriptRun,
-    /// The prompt that the caller hears.
+    /// The current prompt.
     pub sound: BlobId,
-    /// How long the exchange waits for a key behind it, ms; 0 if none is expected.
+    /// The DTMF timeout after the prompt; 0 if no input is expected.
     pub wait_ms: u64,
-    /// The prompt, if it is a text with values.
+    /// The prompt, if it is text with substituted values.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub text: Option<SpokenText>,
-    /// Something that is looked up while the caller hears nothing, instead of a prompt.
+    /// A lookup in progress, during which the caller hears silence.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub asks: Option<LookupRequest>,
-    /// Digits that the caller has typed so far to answer the prompt. Secret ones are not here.
+    /// The digits collected so far, except for secure DTMF.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub typed: String,
-    /// The words of the caller at a step that records.
+    /// The caller's recording at a record step.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub spoken: Option<SpokenAnswer>,
     /// The voice bot that the caller talks to, instead of a prompt.
@@ -362,16 +358,16 @@ pub struct Ivr {
     pub bot: Option<String>,
 }
 
-/// The message of a customer is played to the agent who will call back.
+/// A customer's voicemail is played to the agent who will call back.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Hearing")]
 pub struct VoicemailPreview {
     pub agent: AgentId,
     pub message: RecordingId,
-    /// Since when it is played.
+    /// When playback started.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub since: TimeMs,
-    /// No node that is up has its sound. The agent is told so instead, in this language.
+    /// Set if no live node has the audio, which is then announced in this language.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub missing: Option<Language>,
 }
@@ -382,7 +378,7 @@ pub struct VoicemailDeposit {
     pub mailbox: MailboxName,
     pub language: Language,
     pub step: DepositStep,
-    /// The sound that the caller hears now.
+    /// The audio of the current step.
     pub hears: Option<MailboxAudio>,
 }
 
@@ -391,26 +387,26 @@ pub struct VoicemailDeposit {
 pub enum DepositStep {
     Greeted,
     Speaks(VoiceCapture),
-    /// The caller hears what has become of the message. Then the call ends.
+    /// The result is announced, then the call ends.
     Told,
 }
 
-/// Somebody speaks into a mailbox, or has finished and waits until two nodes have the sound.
+/// A caller is recording, or has finished and waits for the audio to be stored on two nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Speaking")]
 pub struct VoiceCapture {
     pub spoken: CallerRecording,
     pub is_done: bool,
-    /// When the caller has to finish, or when the exchange waits for the second copy no longer.
+    /// The recording deadline, or afterwards the timeout for the second replica.
     pub until: TimeMs,
 }
 
-/// A callback rings at an agent; the customer is dialled when the agent has answered.
+/// A callback is offered to an agent; the customer is dialled once the agent answers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Offering")]
 pub struct CallbackOffer {
     pub agent: AgentId,
-    /// When the offer is missed.
+    /// The ring timeout.
     pub until: TimeMs,
 }
 
@@ -432,31 +428,31 @@ pub struct SlotReservation {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Parked {
-    /// The number of its place.
+    /// The number of the parking slot.
     pub place: String,
-    /// When it comes back.
+    /// The park timeout, at which the call is recalled.
     pub until: TimeMs,
     /// Set until the parker has heard the slot.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub announcement: Option<SlotAnnouncement>,
 }
 
-/// The phones of the extension that is to call ring.
+/// Click-to-dial is ringing the calling extension.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Prompting")]
 pub struct Originating {
-    /// When the call ends if nobody answers.
+    /// The ring timeout.
     pub until: TimeMs,
     pub auto_answer: bool,
-    /// The number to be called, with its country code, if it is one outside.
+    /// The destination, if it is external.
     pub called: Option<E164>,
-    /// The recording that is played to the extension, if nobody is to be called.
+    /// A recording to play to the extension, instead of dialling.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub plays: Option<RecordingId>,
-    /// The text that is spoken to it instead.
+    /// Text to speak to it instead.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub says: Option<SpokenText>,
-    /// The report that is played to it instead.
+    /// A feature code result to play to it instead.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub report: Option<FeatureCodeReport>,
 }
@@ -502,7 +498,7 @@ pub enum AbandonStep {
     Message(Option<BlobId>),
     /// The opt-out offer plays.
     Offer,
-    /// Silence, while a digit may still come.
+    /// Silence, while awaiting a digit.
     Input,
 }
 
@@ -511,17 +507,17 @@ pub enum AbandonStep {
 #[serde(rename = "Replaying")]
 pub struct RecordingPlayback {
     pub recording: RecordingId,
-    /// Where it was begun, or where the last key has led, ms.
+    /// The offset at which playback started, or that of the last DTMF seek.
     pub from_ms: u64,
-    /// When that was.
+    /// When playback started from that offset.
     pub since: TimeMs,
-    /// Keys so far. They tell one beginning at a place from the next.
+    /// The number of seeks, which distinguishes restarts from the same offset.
     pub skips: u32,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Ringing {
-    /// When ringing times out: the caller gets 480, or the time of the ring group ends.
+    /// The ring timeout, at which the caller gets 480 or the ring group's turn ends.
     pub until: TimeMs,
     /// The ring group, if these are its members.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -534,24 +530,24 @@ pub struct Ringing {
     pub redial: Vec<LegId>,
 }
 
-/// A text is spoken to the caller.
+/// Synthesised text is played to the caller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Saying")]
 pub struct TtsPreview {
     pub text: SpokenText,
 }
 
-/// The words of a caller at a step that records.
+/// The caller's recording at an IVR record step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SpokenAnswer {
-    /// Name of the value that becomes the id of the recording.
+    /// The variable that receives the recording's id.
     pub into: String,
-    /// The mailbox or queue that gets it, besides the call.
+    /// The mailbox or queue that also receives the recording.
     pub owner: Option<RecordingOwner>,
     pub speaking: VoiceCapture,
-    /// The silence that ends it, ms.
+    /// The silence timeout.
     pub silence_ms: u64,
-    /// The room that it takes, ms: while the caller speaks, as much as it may become.
+    /// The recording quota that it uses: its maximum length while it is in progress.
     pub room_ms: u64,
 }
 
@@ -560,8 +556,8 @@ pub struct SpokenAnswer {
 pub struct FinalAnnouncement {
     pub language: Language,
     pub what: Announcement,
-    /// How the call ends then.
+    /// The disposition and cause with which the call then ends.
     pub ending: (Disposition, Cause),
-    /// When it ends at the latest.
+    /// The timeout of the announcement.
     pub until: TimeMs,
 }

@@ -1,4 +1,4 @@
-//! Clients: the methods of a call's rows that this domain uses.
+//! Call causes for client quotas.
 
 use crate::call::Cause;
 

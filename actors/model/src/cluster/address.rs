@@ -1,9 +1,8 @@
-//! Nodes and service addresses: which nodes are up, and which node holds which address, at which
-//! epoch.
+//! Nodes and service addresses: which nodes are up, and which node holds each address at which epoch.
 //!
-//! Invariants: an address has at most one holder, the holder is up and may hold it, and
-//! the epoch rises whenever the holder changes. An address that accompanies another one is held by
-//! the same node or by none, so that a call can have one party at each.
+//! Invariants: an address has at most one holder, which is up and eligible, and its epoch increases whenever the holder
+//! changes. A follower address is held by the same node as its lead or by none, so that one call can have a party on
+//! each.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -19,25 +18,24 @@ use crate::time::TimeMs;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeRow {
     pub id: NodeId,
-    /// Its present or last incarnation.
+    /// Its current or last incarnation.
     pub incarnation: u64,
     /// Address of its API and cluster ports.
     pub address: IpAddr,
     pub version: String,
-    /// The feature level its program reads.
+    /// The highest feature level that its binary supports.
     pub level: u32,
     /// True from `NodeUp` to `NodeDown`.
     pub up: bool,
-    /// True while it takes no new addresses and gives its own away.
+    /// True while it accepts no new addresses and hands over its own.
     pub draining: bool,
     /// When `up` last changed.
     pub since: TimeMs,
-    /// Log index at which its copy of the state was found wrong. It stays so until the
-    /// node has been removed.
+    /// The log index at which its state was found to have diverged. It stays set until the node is removed.
     pub diverged: Option<u64>,
     /// Its alarms: those of this incarnation, or of the last one if the node is down.
     pub conditions: Vec<NodeAlarm>,
-    /// Its machine, as the node last reported it.
+    /// Its last host report.
     pub host: HostReport,
     /// It votes, but holds no service address and stores no recordings.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -55,13 +53,12 @@ impl NodeRow {
         self.up && !self.witness
     }
 
-    /// True while it takes no new addresses and gives its own away: an operator drains it, or
-    /// its disk has no room for new work.
+    /// True while it accepts no new addresses and hands over its own, because it is draining or its disk is full.
     pub fn is_leaving(&self) -> bool {
         self.draining || self.host.disk == DiskStatus::Full
     }
 
-    /// True while it can make new copies of recordings: its disk has room for more than calls need.
+    /// True while it can store new replicas of recordings: its disk has more free space than calls need.
     pub fn accepts_replicas(&self) -> bool {
         self.is_serving() && !self.draining && self.host.disk == DiskStatus::Fine
     }
@@ -71,27 +68,26 @@ impl NodeRow {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AddressRow {
     pub address: IpAddr,
-    /// Its holder; `None` while no node is up that may hold it.
+    /// Its holder; `None` while no eligible node is up.
     pub holder: Option<NodeId>,
-    /// Rises when the holder changes.
+    /// Increases when the holder changes.
     pub epoch: u32,
-    /// Orders its holders for the routers: the Unix time of the last move, and at least one more than before. Unlike
-    /// the epoch, it keeps rising after a restore, or when the address is removed and added again.
+    /// Orders its holders for routers: the Unix time of the last move, and at least one more than before. Unlike the
+    /// epoch, it keeps increasing after a restore, or when the address is removed and added again.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub serial: u32,
     /// It moves by a routing protocol or hook, not by ARP.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub routed: bool,
-    /// When its holder died last.
+    /// When its holder last failed.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub lost_at: TimeMs,
-    /// Place in the site file; spreads the addresses evenly at the start.
+    /// Its position in the site file, which spreads addresses evenly at startup.
     pub place: u32,
-    /// Nodes that cannot have it, and why. A node may be given it again after a restart, or once it
-    /// says that it can have it.
+    /// Nodes that cannot hold it, with the reason. A node becomes eligible again when it restarts or reports that the
+    /// cause is gone.
     pub barred: BTreeMap<NodeId, AddressBarReason>,
-    /// Why its holder does not serve it at present. The holder keeps it because no other node can
-    /// have it.
+    /// Why its holder cannot serve it now. The holder keeps it because no other node is eligible.
     pub trouble: Option<AddressBarReason>,
     /// The address that this one moves with: the lead of its group, or the IPv4 address of a dual-stack pair.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -118,8 +114,7 @@ impl AddressRow {
     }
 }
 
-/// The address that each IPv6 service address accompanies: the first one the first IPv4 address, the
-/// second one the second, and so on.
+/// Pairs each IPv6 service address with the IPv4 address at the same position, which it follows.
 pub fn dual_stack_pairs(addresses: &[IpAddr]) -> impl Iterator<Item = (IpAddr, IpAddr)> {
     let leads = addresses.iter().filter(|one| one.is_ipv4());
     let others = addresses.iter().filter(|one| one.is_ipv6());

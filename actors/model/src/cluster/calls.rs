@@ -1,4 +1,4 @@
-//! Cluster: the methods of a call's rows that this domain uses.
+//! Failover methods of call rows.
 
 use std::net::IpAddr;
 
@@ -17,13 +17,13 @@ impl LegRow {
     }
 }
 
-/// Where a call goes on: a service address, its epoch, and its holder.
+/// A call's location: a service address, its epoch, and its holder.
 pub type Anchor = (IpAddr, u32, NodeId);
 
 impl CallRow {
-    /// Lets the call go on with another owner, or with another incarnation of its own.
+    /// Moves the call to another owner, or to a new incarnation of the same one.
     pub fn move_to(&mut self, (address, address_epoch, holder): Anchor) {
-        // Above every epoch before, also when the other address has seen fewer holders.
+        // The call's epoch must increase, even if the new address has a lower one.
         let epoch = address_epoch.max(self.epoch.saturating_add(1));
         (self.owner, self.epoch, self.moved) = (holder, epoch, true);
         (self.address, self.address_epoch) = (address, address_epoch);

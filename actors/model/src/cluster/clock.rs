@@ -1,4 +1,4 @@
-//! The replicated part of cluster time: the date's offset from the stamps, and how much of the date is proven.
+//! The replicated part of cluster time: the date's offset from the stamps, and how much of the date is confirmed.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,10 +8,10 @@ use crate::time::TimeMs;
 /// A running cluster's date may jump this far ahead without an operator, as when NTP corrects a drifted clock.
 pub const JUMP_MS_MAX: u64 = 3_600_000;
 
-/// Reversals that are remembered; beyond this the smallest is dropped. Every entry rewrites them.
+/// The maximum number of stored reversals; beyond it, the smallest is dropped. Every entry rewrites them.
 const REVERSALS_MAX: usize = 16;
 
-/// What the steps of the date have left behind.
+/// The accumulated effect of clock steps.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClockRow {
     /// The date minus the stamp.
@@ -43,7 +43,7 @@ pub struct ClockReversal {
     pub to: TimeMs,
     /// Its size.
     pub by_ms: u64,
-    /// The part that did not undo an unproven forward step.
+    /// The part that did not undo an unconfirmed forward step.
     pub lost_ms: u64,
     /// How much of that later steps have restored.
     pub regained_ms: u64,
@@ -113,7 +113,7 @@ impl ClockRow {
         by_ms - left
     }
 
-    /// Accounts for a backward step to `to`. Returns the part that undoes unproven forward steps.
+    /// Accounts for a backward step to `to`. Returns the part that undoes unconfirmed forward steps.
     pub fn step_back(&mut self, to: TimeMs, by_ms: u64, first_id: u64) -> u64 {
         let mut lost_ms = by_ms;
         cancel(&mut lost_ms, &mut self.unconfirmed_ms);

@@ -1,8 +1,6 @@
-//! The machine of a node, as the node reports it: its networks, the room on its disk, its backups, and why it
-//! cannot have a service address.
+//! Host reports: a node's networks, disk space and backups, and why it cannot hold a service address.
 //!
-//! The node only observes. Which node gets an address, and whether a site fits, is decided in this
-//! crate from rows.
+//! Nodes only report. Address placement and site validation are decided in this crate, from rows.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -13,23 +11,23 @@ use serde::{Deserialize, Serialize};
 use crate::limits;
 use crate::time::TimeMs;
 
-/// The machine of a node, as the node last reported it.
+/// A node's last report on its host.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Host")]
 pub struct HostReport {
-    /// The networks of its interfaces, with its own address in each. Empty until the first report.
+    /// Its interface addresses, with their prefix lengths. Empty until the first report.
     pub networks: Vec<IpNet>,
     pub disk: DiskStatus,
-    /// The backups that were taken through this node.
+    /// The backups taken through this node.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub backups: BackupStatus,
-    /// The disk of this node has nothing more of people who were erased up to this log index.
+    /// Erasures up to this log index have been wiped from the node's disk.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub wiped: u64,
     /// Service addresses with an emergency call that began without quorum. No other node could resume it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub pinned: Vec<IpAddr>,
-    /// PostgreSQL may still hold people who were erased up to `wiped`, which delays the confirmation.
+    /// PostgreSQL may still hold data of erasures up to `wiped`, which delays their confirmation.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub awaits_postgres: bool,
     /// Its failure domain, from the node file.
@@ -41,41 +39,40 @@ pub struct HostReport {
 #[serde(default)]
 #[serde(rename = "Backups")]
 pub struct BackupStatus {
-    /// When the newest one was complete, by the clock of its machine; `None` if there was none.
+    /// When the newest backup completed, by its host's clock.
     pub taken_at: Option<TimeMs>,
     /// The last attempt, if it failed.
     pub failed: Option<FailedBackup>,
-    /// Those that are probably still there, oldest first.
+    /// The backups that presumably still exist, oldest first.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub kept: Vec<RetainedBackup>,
-    /// Somebody has saved the key that opens the backups of this exchange, through this node.
+    /// An operator has saved the cluster's backup key through this node.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub key_saved: bool,
 }
 
-/// A backup, as the machine that has taken it remembers it.
+/// A backup, as recorded by the host that took it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "KeptBackup")]
 pub struct RetainedBackup {
-    /// When it was begun, by the clock of that machine. Nothing that came later has changed it.
+    /// When it started, by that host's clock. It contains no later changes.
     pub at: TimeMs,
-    /// Its folder there.
+    /// Its directory on that host.
     pub place: String,
-    /// The folder keeps so many of the newest backups; 0 = somebody has taken it by hand, and nothing removes it.
+    /// The number of backups that its directory retains; 0 for a manual backup, which is never pruned.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub keep: u16,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailedBackup {
-    /// When, by the clock of its machine.
+    /// By its host's clock.
     pub at: TimeMs,
     pub why: String,
 }
 
 impl BackupStatus {
-    /// The same with texts that are not longer, and with no more backups, than a row may hold. Those stay that nothing
-    /// removes, and the newest.
+    /// Truncates the strings and the backup list to the row limits. Manual backups are kept first, then the newest.
     #[must_use]
     pub fn truncated(mut self) -> Self {
         let more = self.kept.len().saturating_sub(limits::BACKUPS_TOLD);
@@ -99,31 +96,30 @@ impl BackupStatus {
 pub enum DiskStatus {
     #[default]
     Fine,
-    /// Less than an operator would want; everything goes on.
+    /// Low enough for a warning; nothing is restricted.
     Low,
-    /// So little that only work already begun may go on.
+    /// Only work in progress may continue.
     Full,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Bar")]
 pub enum AddressBarReason {
-    /// The address is not one of its machine, and addresses do not move (`takeover =
-    /// "reinvite"`).
+    /// The address is not configured on the host, and addresses do not move (`takeover = "reinvite"`).
     NotHere,
-    /// No interface of its machine is in the network of the address.
+    /// The host has no interface in the address's subnet.
     NoNetwork,
     /// The interface of that network is down or unplugged.
     LinkDown,
-    /// The daemon may not change interfaces.
+    /// The daemon lacks permission to configure interfaces.
     NoRights,
-    /// Another program on its machine uses the SIP port.
+    /// Another process on the host uses the SIP port.
     PortTaken,
-    /// Another machine answers at this address: its hardware address.
+    /// Another host, with this MAC address, answers for the address.
     Answers([u8; 6]),
-    /// The system refuses it for another reason.
+    /// The OS rejects it for another reason.
     Refused,
-    /// The address is routed, and the machine has no BGP session that could announce it.
+    /// The address is routed, and the host has no BGP session to announce it.
     NoBgpSession,
     /// The address hook keeps failing to acquire it.
     HookFailed,

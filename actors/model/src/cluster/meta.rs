@@ -13,15 +13,15 @@ use crate::time::TimeMs;
 
 pub const META_KEY: &[u8] = b"floor";
 
-/// The feature level every log begins with.
+/// The initial feature level of every log.
 pub const FEATURE_LEVEL_FIRST: u32 = 1;
 
-/// Values that exist once in the state.
+/// The singleton values of the state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct MetaRow {
     /// Log time.
     pub now: TimeMs,
-    /// The steps of the date.
+    /// The effect of clock steps.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub clock: ClockRow,
     /// Index of the last applied entry.
@@ -31,18 +31,16 @@ pub struct MetaRow {
     /// Running hash over everything `apply` has written: equal on every node that has
     /// applied the same log.
     pub hash: [u8; 16],
-    /// How often the admin token was renewed. The nodes derive the token from it.
+    /// The number of admin token renewals, from which nodes derive the token.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub admin_renewals: u64,
-    /// How long everything lasts together that callers have said in flows and that is kept, ms. Messages in
-    /// mailboxes are not among it.
+    /// The total length of retained IVR recordings, excluding voicemail.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub spoken_ms: u64,
-    /// When the last of the calls ended whose records were deleted by their age; 0 = none was. Sums over
-    /// records from before say less than there was.
+    /// The end of the newest call whose CDR has expired; 0 if none has. Totals over earlier CDRs are incomplete.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub records_deleted_to: TimeMs,
-    /// Somebody has saved the key that opens the backups of this exchange.
+    /// An operator has saved the cluster's backup key.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub key_saved: bool,
     /// Outbound work that is held since a restore.
@@ -54,7 +52,7 @@ pub struct MetaRow {
     /// The clients at or near their storage quota, with the percentage used.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub storage_alerts: BTreeMap<ClientName, u64>,
-    /// When the last emergency call ended that another PBX placed through a trunk.
+    /// The end of the last emergency call that another PBX placed through a trunk.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub relayed_emergency_at: Option<TimeMs>,
     /// The timers of service addresses outside their preferred zone.

@@ -1,10 +1,9 @@
-//! Orphaned legs: their node died, and the far end does not know yet that the leg is over.
+//! Orphaned legs: their node failed, and the far end does not yet know that the leg has ended.
 //!
-//! The node that now holds the leg's service address tells the far end: with BYE from the
-//! checkpoint if the leg was answered, with CANCEL if it was still ringing. If no node can have
-//! that address, another node does it from an address of its own. If a call goes on and has given
-//! up only some of its legs, its new owner tells their far ends. The row goes with the far end's
-//! final answer, or when its time is over.
+//! The new holder of the leg's service address releases it: with a BYE built from the checkpoint if it was answered, or
+//! a CANCEL if it was still ringing. If no node can hold that address, another node sends from one of its own. If the
+//! call survives and loses only some legs, its new owner releases them. The row is deleted on the far end's final
+//! response, or when it expires.
 
 use std::net::IpAddr;
 
@@ -17,23 +16,23 @@ use crate::time::TimeMs;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OrphanedLegRow {
     pub leg: LegId,
-    /// Its call, which is over or goes on at another node.
+    /// Its call, which has ended or continues on another node.
     pub call: CallId,
     pub tenant: TenantId,
-    /// Service address it was anchored on: its INVITE names it.
+    /// The service address that it was anchored on, as used in its INVITE.
     pub address: IpAddr,
-    /// Epoch of its call then: the leg's token carries it.
+    /// The call's epoch at the time, which is part of the leg's token.
     pub epoch: u32,
     /// The trunk whose channel it holds.
     pub trunk: Option<TrunkName>,
-    /// The caller, as the leg's INVITE showed it.
+    /// The caller ID in the leg's INVITE.
     pub from: PresentedCallerId,
-    /// Where the INVITE went; `None` for the caller's leg.
+    /// The INVITE's destination; `None` for the caller's leg.
     pub target: Option<LegTarget>,
     /// The exported dialog; `None` when it was never answered.
     pub checkpoint: Option<Vec<u8>>,
     /// The reason given to the far end.
     pub cause: Cause,
-    /// When it is given up.
+    /// When the row expires.
     pub until: TimeMs,
 }

@@ -31,13 +31,13 @@ impl<'a> Placement<'a> {
         zones.get(&primary).or_else(of_follower).map(String::as_str)
     }
 
-    /// True if `node` is up, and nothing known keeps it from serving the address.
+    /// True if `node` is up, with no known obstacle to serving the address.
     pub fn can_serve(self, row: &AddressRow, node: &NodeRow) -> bool {
         node.is_serving() && !row.barred.contains_key(&node.id) && !self.is_off_link(row, node)
     }
 
-    /// The best node for an address. Among equals, its place in the site says where counting begins. A follower has no
-    /// choice.
+    /// The best node for an address. Ties are broken round-robin by the address's position in the site. A follower goes
+    /// to its lead's holder.
     pub fn next_holder(self, row: &AddressRow) -> Option<NodeId> {
         if let Some(lead) = row.follows.and_then(|lead| self.addresses.get(&lead)) {
             return lead.holder.filter(|node| !row.barred.contains_key(node));
@@ -61,8 +61,8 @@ impl<'a> Placement<'a> {
         best.map(|node| node.id)
     }
 
-    /// From which node to which one an address should move: away from a node that is leaving, or from the node with the
-    /// most addresses to the one with the fewest. `None` when they are even or no address can move.
+    /// The source and target nodes of the next move: away from a leaving node, or from the most loaded to the least
+    /// loaded. `None` if the load is balanced or no address can move.
     pub fn imbalance(self) -> Option<(NodeId, NodeId)> {
         let count = |node: NodeId| self.load(node);
         let takes = |from: NodeId, to: NodeId| self.held(from).any(|row| self.may_rebalance(row, to));
@@ -74,14 +74,14 @@ impl<'a> Placement<'a> {
                 return Some((from.id, to));
             }
         }
-        // Every command asks this, and nearly always the load is even.
+        // Fast path: this runs for every command, and the load is nearly always balanced.
         let least = open().map(count).min()?;
         if open().all(|node| count(node) <= least + 1) {
             return None;
         }
         let pairs = open().flat_map(|to| open().map(move |from| (from, to)));
         let uneven = pairs.filter(|(from, to)| count(*from) > count(*to) + 1 && takes(*from, *to));
-        // Among equals, the node with the highest number gives and the one with the lowest takes.
+        // Ties prefer the highest-numbered source and the lowest-numbered target.
         uneven.max_by_key(|(from, to)| (count(*from), Reverse(count(*to)), *from, Reverse(*to)))
     }
 

@@ -19,10 +19,10 @@ pub const HOLD_DOWN_MS: u64 = 60_000;
 /// Operators are alerted when calls have delayed a failback for this long.
 pub const OVERDUE_MS: u64 = 600_000;
 
-/// Repeated refusals double the hold-down at most this often.
+/// Repeated refusals double the hold-down at most this many times.
 const DOUBLINGS_MAX: u32 = 6;
 
-/// Refusals are forgotten after this time without another.
+/// The refusal count expires after this long without another.
 const REFUSALS_KEPT_MS: u64 = 6 * 3_600_000;
 
 /// The remedy for an invalid zone name.

@@ -1,4 +1,4 @@
-//! Orders of people and programs: acts on agents, calls, extensions, nodes and hours.
+//! Actions of users and API clients on agents, calls, extensions, nodes and opening hours.
 
 use serde::{Deserialize, Serialize};
 
@@ -19,7 +19,7 @@ pub enum LegAction {
     Answer,
     /// The leg's party puts the others on hold.
     Hold,
-    /// It ends that hold.
+    /// Ends that hold.
     Resume,
     /// Hangs up the leg, or declines it while it rings.
     Hangup,
@@ -30,7 +30,7 @@ pub enum LegAction {
 pub enum Action {
     SignIn {
         agent: AgentId,
-        /// Works here instead of at the site's extension.
+        /// Overrides the agent's configured extension.
         extension: Option<Extension>,
     },
     /// Changes an agent's state in a queue.
@@ -39,7 +39,7 @@ pub enum Action {
     ResetQueue(crate::ids::QueueName),
     /// Passes these headers to the AMI clients of all nodes. Nothing is stored.
     UserEvent(Vec<(String, String)>),
-    /// Signs an agent out; a live call goes on.
+    /// Signs an agent out. A live call continues.
     SignOut {
         agent: AgentId,
     },
@@ -47,7 +47,7 @@ pub enum Action {
         agent: AgentId,
         reason: String,
     },
-    /// Ends a pause, wrap-up, and the time for which a failed phone is not rung.
+    /// Ends a pause, wrap-up, and the back-off after an unreachable phone.
     Ready {
         agent: AgentId,
     },
@@ -58,17 +58,17 @@ pub enum Action {
         node: NodeId,
         on: bool,
     },
-    /// Forgets a node that is down, after it has left the group.
+    /// Removes a down node that has left the Raft group.
     Forget {
         node: NodeId,
     },
-    /// Gives a waiting caller a score beside the queue's weight and the wait.
+    /// Sets a waiting caller's priority, which adds to the queue weight and wait time.
     Prioritize {
         call: CallId,
-        /// The score; the highest possible when it is higher.
+        /// Clamped to the maximum.
         weight: i64,
     },
-    /// Lets a waiting caller wait for one agent, for as long as the queue grants.
+    /// Reserves a waiting caller for one agent, for as long as the queue allows.
     Prefer {
         call: CallId,
         agent: AgentId,
@@ -78,7 +78,7 @@ pub enum Action {
         call: CallId,
         data: Variables,
     },
-    /// Starts manual wrap-up, at once or after the agent's call.
+    /// Starts manual wrap-up, immediately or after the agent's call.
     StartWrapUp {
         agent: AgentId,
     },
@@ -90,25 +90,25 @@ pub enum Action {
         agent: AgentId,
         by_ms: u64,
     },
-    /// Opens or closes hours for a while, whatever the times say.
+    /// Temporarily overrides an opening hours schedule.
     Override {
         hours: HoursName,
-        /// Open or closed; `None` lets the times hold again.
+        /// Open or closed; `None` removes the override.
         open: Option<bool>,
-        /// From then on the times hold again.
+        /// When the override expires.
         until: TimeMs,
     },
     Withdraw {
-        /// The callback, by the call that took it.
+        /// The id of the call that requested the callback.
         callback: CallId,
     },
     CallBack {
-        /// The caller, by the first call in which the caller gave up.
+        /// The id of the caller's first abandoned call.
         caller: CallId,
     },
     UseTrunk {
         trunk: TrunkName,
-        /// True to use it again.
+        /// False disables the trunk.
         on: bool,
     },
     Forward {
@@ -121,37 +121,37 @@ pub enum Action {
     },
     Transfer {
         call: CallId,
-        /// The number that the party is passed on to.
+        /// The transfer target.
         to: String,
-        /// The extension that passes it on; `None` = the called party rather than the caller.
+        /// The transferor; `None` = the called party.
         by: Option<Extension>,
     },
     Park {
         call: CallId,
-        /// The parking place; `None` = the first that is free.
+        /// The parking slot; `None` = the first free one.
         place: Option<String>,
         /// As in [`Action::Transfer`].
         by: Option<Extension>,
     },
     Consult {
         call: CallId,
-        /// The number of the party to be asked.
+        /// The number to consult.
         to: String,
-        /// The extension that asks, and passes the other party on; `None` as in [`Action::Transfer`].
+        /// The consulting extension; `None` as in [`Action::Transfer`].
         by: Option<Extension>,
     },
-    /// Passes a party on to the one that was asked, or that still rings.
+    /// Completes an attended transfer, even if the target is still ringing.
     Complete {
         call: CallId,
     },
-    /// Ends the question: the party that asks talks with the one on hold again.
+    /// Ends the consultation, and reconnects the held party.
     Reconnect {
         call: CallId,
     },
-    /// Lets a supervisor listen to a talk, or take part in another way than before.
+    /// Starts monitoring a call, or changes the mode.
     Listen {
         call: CallId,
-        /// The extension of the supervisor's phone.
+        /// The supervisor's extension.
         at: Extension,
         mode: MonitorMode,
         /// The only leg that hears a whisper; `None` follows the agent.
@@ -160,44 +160,43 @@ pub enum Action {
     },
     Join {
         call: CallId,
-        /// The number of a party that is called and added; `None` = the one that is asked now.
+        /// The number to call and add; `None` = the party being consulted.
         to: Option<String>,
-        /// The extension with whose rights the number is dialled; `None` = the called party rather than
-        /// the caller.
+        /// The extension whose dialling permissions apply; `None` = the called party.
         by: Option<Extension>,
     },
-    /// Begins or resumes the recording of a talk, or pauses it.
+    /// Starts, resumes or pauses call recording.
     Record {
         call: CallId,
         /// True to record, false to pause.
         on: bool,
     },
-    /// Lets the phones that ring for a call answer by themselves.
+    /// Auto-answers the phones that ring for a call.
     Answer {
         call: CallId,
-        /// The agent whose phones they are; `None` = those that ring first.
+        /// The agent whose phones answer; `None` = the first that are ringing.
         agent: Option<AgentId>,
     },
     Decline {
         call: CallId,
-        /// The agent whose phones they are; `None` = those that ring first.
+        /// The agent whose phones decline; `None` = the first that are ringing.
         agent: Option<AgentId>,
     },
     Hold {
         call: CallId,
         on: bool,
-        /// The agent who does it; `None` = the called party rather than the caller.
+        /// The acting agent; `None` = the called party.
         agent: Option<AgentId>,
     },
-    /// Asks the party with whom somebody talks for secret digits.
+    /// Starts secure DTMF capture from the remote party.
     AskForSecret {
         call: CallId,
-        /// Which ones, by their name in the site; `None` = the only ones.
+        /// The capture's name in the site; `None` if there is only one.
         secret: Option<String>,
-        /// The agent who asks; `None` = the called party rather than the caller.
+        /// The requesting agent; `None` = the called party.
         agent: Option<AgentId>,
     },
-    /// Hangs up the phone of an agent: the others may go on.
+    /// Hangs up an agent's leg. The other parties may continue.
     Leave {
         call: CallId,
         agent: AgentId,
@@ -218,53 +217,53 @@ pub enum Action {
         /// The transferor, who is a party of both.
         by: Extension,
     },
-    /// Says how a talk went.
+    /// Sets a call's outcome.
     Outcome {
-        /// The call, which may be over.
+        /// The call, which may have ended.
         call: CallId,
-        /// The agent whose talk it was; `None` = it holds for the whole call.
+        /// The handling agent; `None` applies the outcome to the whole call.
         agent: Option<AgentId>,
-        /// The outcome, as the site writes it.
+        /// The outcome's name in the site.
         outcome: String,
-        /// The note on the call, in the place of the one that is there.
+        /// Replaces the call's note.
         note: Option<String>,
     },
-    /// Writes the note on a call, in the place of the one that is there.
+    /// Replaces a call's note.
     Note {
-        /// The call, which may be over.
+        /// The call, which may have ended.
         call: CallId,
-        /// The agent whose talk it was; `None` = somebody else writes.
+        /// The handling agent; `None` for any other author.
         agent: Option<AgentId>,
         text: String,
     },
-    /// Says how the customer has answered the offer on the card, in the place of the answer that is there.
+    /// Sets or replaces the customer's response to the offer in the screen pop.
     Offer {
-        /// The call, which may be over.
+        /// The call, which may have ended.
         call: CallId,
-        /// The agent whose talk it was; `None` = somebody else writes.
+        /// The handling agent; `None` for any other author.
         agent: Option<AgentId>,
         result: OfferResult,
     },
     Guide {
-        /// The call, which may be over.
+        /// The call, which may have ended.
         call: CallId,
-        /// The agent whose talk it was; `None` = somebody else writes.
+        /// The handling agent; `None` for any other author.
         agent: Option<AgentId>,
         guide: String,
-        /// The answers of the other party, from the first step of the script on.
+        /// The remote party's answers, from the script's first step.
         answers: Vec<String>,
     },
-    /// Ends the wrap-up of an agent. A pause that was to follow begins.
+    /// Ends an agent's wrap-up, which starts any pending pause.
     EndWrapUp {
         agent: AgentId,
     },
-    /// An agent calls for a supervisor.
+    /// An agent requests a supervisor's help.
     Help {
         agent: AgentId,
-        /// A sentence about the reason; may be empty.
+        /// The reason; may be empty.
         text: String,
     },
-    /// Somebody looks after an agent who has called for help.
+    /// Acknowledges an agent's help request.
     HelpSeen {
         agent: AgentId,
     },
@@ -290,20 +289,20 @@ pub enum Action {
     },
 }
 
-/// A call that is to begin for an extension.
+/// A request to originate a call for an extension.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dial {
-    /// The extension that is to call. For a customer-first call, it may be a number of the site.
+    /// The calling extension. For a customer-first call, it may be a number of the site.
     pub extension: Extension,
-    /// The number to be called, as the extension would dial it.
+    /// The destination, as the extension would dial it.
     pub to: String,
-    /// The same with its country code, when it leads out of the exchange.
+    /// The destination in E.164, if it is external.
     pub called: Option<E164>,
     pub auto_answer: bool,
-    /// Nobody is called, but this recording is played to the extension.
+    /// A recording to play to the extension, instead of dialling.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub plays: Option<RecordingId>,
-    /// Nobody is called, but this text is spoken to the extension.
+    /// Text to speak to the extension, instead of dialling.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub says: Option<SpokenText>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -319,31 +318,30 @@ impl Dial {
     }
 }
 
-/// Changes of a recording that is kept. Decisions.
+/// Changes to a stored recording. Decisions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RecordingChange {
-    /// Leaves a mark and a sentence on it, in the place of those that are there.
+    /// Sets or replaces its rating and comment.
     Review {
-        /// From 1, the worst, to 5.
+        /// From 1 (worst) to 5.
         mark: u8,
-        /// The sentence; may be empty.
+        /// The comment; may be empty.
         text: String,
     },
-    /// Keeps it until further notice, however old it gets; or lets it go.
+    /// Sets or releases a hold, which exempts it from retention.
     Hold(bool),
     Remove,
 }
 
-/// Changes of a message in a mailbox. Decisions.
+/// Changes to a voicemail message. Decisions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "MessageChange")]
 pub enum VoicemailChange {
     Remove,
     Heard,
-    /// Puts it into another mailbox, as a new one.
+    /// Forwards it to another mailbox, as a new message.
     PassOn(MailboxName),
-    /// It was sent by e-mail while it was in this mailbox. If it was passed on meanwhile, it is still to be
-    /// sent from there.
+    /// It was e-mailed from this mailbox. If it has since been forwarded, it is still to be e-mailed from the new one.
     Mailed(MailboxName),
     /// Exempts it from expiry, or ends the exemption.
     Keep(bool),

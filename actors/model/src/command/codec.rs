@@ -8,8 +8,8 @@ use crate::pbx::registration::{Binding, Register};
 use crate::ports::time::ClockStep;
 use crate::time::TimeMs;
 
-/// The most frequent command and its reply, which are written without the names of their fields. They have a type of
-/// their own, so that this writer is not compiled for all other commands and replies too.
+/// The most frequent command and its reply, which are encoded without field names. A separate type avoids compiling the
+/// positional serializer for all other variants.
 #[derive(Serialize)]
 enum Frequent<'a> {
     Register(&'a Register),
@@ -36,8 +36,7 @@ pub fn decode_command(bytes: &[u8]) -> Option<Command> {
     crate::encoding::decode(bytes).ok()
 }
 
-/// The names of commands with which a node reports what happened at its own phones and calls, and what it has
-/// of their sound.
+/// The encoded tags of the commands by which a node reports on its own phones, calls and recordings.
 const OWN_AFFAIRS: [&[u8]; 5] = [
     b"\x81\xabCallArrived",
     b"\x81\xacCallObserved",
@@ -46,16 +45,16 @@ const OWN_AFFAIRS: [&[u8]; 5] = [
     b"\x81\xafRecordingCopies",
 ];
 
-/// True for a command that usually only the node which proposed it has to act on. If it frees an
-/// agent for a caller of another node, that node learns of it some milliseconds later.
+/// True for a command that usually only its proposer acts on. If it frees an agent for another node's caller, that node
+/// learns of it a few milliseconds later.
 pub fn is_proposer_local(command: &[u8]) -> bool {
     OWN_AFFAIRS.iter().any(|name| command.starts_with(name))
 }
 
-/// The name of [`Command::Raise`], with which its bytes begin: other commands are not decoded twice.
+/// The encoded tag of [`Command::RaiseLevel`]. Checking it avoids decoding every other command twice.
 const RAISE: &[u8] = b"\x81\xa5Raise";
 
-/// The feature level a command would put in force.
+/// The feature level that a command would activate.
 pub fn raised_to(command: &[u8]) -> Option<u32> {
     if !command.starts_with(RAISE) {
         return None;
@@ -81,7 +80,7 @@ pub fn decode_reply(bytes: &[u8]) -> Option<Reply> {
     crate::encoding::decode(bytes).ok()
 }
 
-/// The id or version of the thing that a command has made.
+/// The id or version of the object that a command created.
 pub fn created_id(reply: &Reply) -> String {
     match reply {
         Reply::Site { version } => format!("version {version}"),

@@ -1,4 +1,4 @@
-//! Orders about files of customers and records, and about periodic copies.
+//! Commands for customer and record imports, and periodic CRM syncs.
 
 use std::collections::BTreeSet;
 
@@ -9,44 +9,43 @@ use crate::crm::{PastContact, Profile, RecordContent, RejectedRow};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "CopyNote")]
 pub enum SyncUpdate {
-    /// Somebody wants it now.
+    /// An immediate sync was requested.
     Wanted,
     Failed(String),
 }
 
-/// Some rows of a file of customers, records or contacts, all of them valid.
+/// A batch of validated customers, records or contacts from a file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImportBatch {
-    /// The import, by an id that the same file has again.
+    /// The import's id, which is stable for the same file.
     pub import: String,
-    /// Rows of the file before this batch.
+    /// The number of file rows before this batch.
     pub offset: u64,
-    /// Rows of the file in this batch, refused ones included.
+    /// The number of file rows in this batch, including rejected ones.
     pub count: u64,
-    /// Begins the import anew; only with `offset` 0.
+    /// Restarts the import; only with `offset` 0.
     pub restart: bool,
     pub last: bool,
-    /// The customers. One that exists is changed, one that is equal left alone.
+    /// The customers to create or update. Identical ones are skipped.
     pub rows: Vec<Profile>,
-    /// Lines refused before they were proposed.
+    /// Lines rejected before the proposal.
     pub rejects: Vec<RejectedRow>,
-    /// Rows that were left out, since the source or the file had them like this before.
+    /// Rows omitted because they are unchanged since the previous sync or import.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub unchanged: u64,
-    /// The columns of the source: everything else about a customer or record stays. Without any, each row replaces
-    /// all of its customer or record.
+    /// The source's columns; other fields are preserved. If empty, each row replaces its whole customer or record.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub columns: BTreeSet<String>,
-    /// With the last rows of a periodic copy: the state of the source that was taken.
+    /// The source's watermark, set on the last batch of a sync.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub mark: String,
-    /// The records, if it is a file of these. One that exists is changed, one that is equal left alone.
+    /// The records to create or update, for a file of records. Identical ones are skipped.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub records: Vec<RecordContent>,
-    /// True for a file that counts in all its columns, whatever people have written there since the last one.
+    /// The file overwrites all its columns, even where users have edited them since the last import.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub overwrites: bool,
-    /// The contacts, if it is a file of these. One that exists is replaced, one that is equal left alone.
+    /// The contacts to create or replace, for a file of contacts. Identical ones are skipped.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub contacts: Vec<PastContact>,
 }

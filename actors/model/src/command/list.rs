@@ -34,11 +34,11 @@ impl LeadBatch {
 /// A row of a lead file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewLead {
-    /// Whom to contact, and when.
+    /// The contact and schedule.
     pub task: NewTask,
     /// The rest of the row.
     pub lead: Lead,
-    /// What its status or DNC mark asks for.
+    /// The action that its status or DNC flag implies.
     pub action: LeadAction,
 }
 
@@ -50,17 +50,17 @@ impl From<NewTask> for NewLead {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LeadAction {
-    /// Adds an open lead, unless the campaign knows the person.
+    /// Adds an open lead, unless the person is already in the campaign.
     Dial,
     /// Closes the person's lead, or adds a finished one.
     Finish,
     /// Adds the numbers to the DNC list, and closes the person's lead or adds a closed one.
     DoNotCall,
-    /// The same, but adds no lead.
+    /// Like [`LeadAction::DoNotCall`], but adds no lead.
     Suppress,
 }
 
-/// Changes of a list's settings; `None` keeps the value.
+/// Changes to a list's settings; `None` keeps the value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListSettings {
     pub is_paused: Option<bool>,
@@ -71,7 +71,7 @@ pub struct ListSettings {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ListExpiry {
     Never,
-    /// With this command.
+    /// Immediately.
     Now,
     At(TimeMs),
 }
@@ -84,24 +84,24 @@ pub enum ListChange {
     Delete,
 }
 
-/// What became of a [`LeadBatch`]. Rows are given by their index in it.
+/// The result of a [`LeadBatch`]. Rows are identified by their index in it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeadsImported {
     /// New open leads.
     pub made: u64,
     /// Rows whose person has an open lead.
     pub known: u64,
-    /// Those of them whose lead is also on another list, or on none.
+    /// The subset whose lead is also on another list, or on none.
     pub elsewhere: u64,
     /// Rows whose person has a finished lead.
     pub skipped: u64,
-    /// Rows that their status finishes.
+    /// Rows whose status marks them as finished.
     pub finished: u64,
     /// Rows that are marked do-not-call, or on the DNC list.
     pub dnc: Vec<u64>,
     /// Invalid rows, with the reason.
     pub refused: Vec<(u64, String)>,
-    /// The last lead that counts in `made` or `known`.
+    /// The last lead that counts in `created` or `known`.
     pub task: Option<TaskId>,
     /// Rows that changed the numbers or columns of a lead on this list.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]

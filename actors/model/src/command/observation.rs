@@ -1,4 +1,4 @@
-//! Events on the legs of a call, as its owner saw them.
+//! Leg events that a call's owner observes.
 
 use std::net::SocketAddr;
 
@@ -18,15 +18,15 @@ use crate::srtp::MediaKind;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Late")]
 pub struct DelayedObservation {
-    /// How long before, in milliseconds by the clock of the node that made it.
+    /// Its age, by the observing node's clock.
     pub age_ms: u64,
     pub observation: Observation,
 }
 
-/// An event on a leg, as its owner saw it.
+/// A leg event, as observed by the call's owner.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Observation {
-    /// The far end answered (out), or everything is ready for our 200 (in).
+    /// Outbound: the far end answered. Inbound: we are ready to send 200.
     LegAnswered {
         leg: LegId,
         sip_call_id: String,
@@ -44,19 +44,19 @@ pub enum Observation {
         leg: LegId,
         sip_call_id: String,
         cause: Cause,
-        /// Numbers to which a phone that did not answer sends the call, best first.
+        /// The forwarding targets of a phone that did not answer, in order of preference.
         forward: Vec<String>,
-        /// The address that refused the call, if its host has others that this call has not tried.
+        /// The address that rejected the call, if its host resolves to others that this call has not tried.
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
         other_than: Option<SocketAddr>,
-        /// How its sound arrived; `None` if nothing was measured.
+        /// Its media quality; `None` if not measured.
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
         quality: Option<LegQuality>,
     },
     LegHeld {
         leg: LegId,
         held: bool,
-        /// The codec agreed now; `None` if it is the same as before.
+        /// The renegotiated codec; `None` if unchanged.
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
         codec: Option<Codec>,
         /// The exported dialog.
@@ -68,17 +68,15 @@ pub enum Observation {
     Confirmed {
         leg: LegId,
     },
-    /// The far end pressed a key that means something where the call is.
+    /// The far end sent a DTMF digit that is meaningful in the current stage.
     KeyPressed {
         leg: LegId,
         key: DtmfDigit,
     },
-    /// The far end of an outgoing leg has said nothing at all for as long as its trunk
-    /// allows.
+    /// An outbound leg got no response within its trunk's timeout.
     LegSilent {
         leg: LegId,
-        /// The address that did not take the call, if its host has others that this call has not
-        /// tried.
+        /// The address that failed, if its host resolves to others that this call has not tried.
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
         other_than: Option<SocketAddr>,
     },
@@ -86,54 +84,52 @@ pub enum Observation {
         leg: LegId,
         result: crate::amd::AmdResult,
     },
-    /// The agent has heard the announcement: from now on agent and caller hear each other.
+    /// The whisper announcement has ended, so agent and caller are bridged.
     Introduced {
         /// The agent's leg.
         leg: LegId,
     },
-    /// The far end passes on the party it talks with (REFER).
+    /// The far end requested a transfer (REFER).
     Referred {
         leg: LegId,
-        /// Number of the request within the leg.
+        /// The request's sequence number within the leg.
         request: u32,
-        /// The number it names; empty when there is none.
+        /// The transfer target; empty if there is none.
         to: String,
-        /// The far end's leg in its other call, if it is to be connected with the party there.
+        /// For an attended transfer, the transferor's leg in the consultation call.
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
         joins: Option<OtherLeg>,
     },
-    /// The far end has dialled something during a talk: a feature code, or the number of a party that
-    /// it wants to ask.
+    /// The far end dialled a feature code, or a number to consult, during the call.
     Dialled {
         leg: LegId,
-        /// The digits. A number is written as the site writes it; an empty one is given up.
+        /// The digits. A number is in site file format; an empty one cancels.
         digits: String,
     },
-    /// The far end has typed the PIN of a conference room, or another one. The keys are not committed.
+    /// The far end entered a conference room PIN. The digits are not committed.
     PinTyped {
         leg: LegId,
         is_right: bool,
     },
-    /// The caller has answered a prompt of a menu or flow, or has let it pass.
+    /// The caller responded to an IVR prompt, or it timed out.
     MenuAnswered {
         leg: LegId,
-        /// Number of the prompt. An answer to an earlier one changes nothing.
+        /// The prompt number. Input for an earlier prompt is ignored.
         prompt: u32,
         answer: MenuAnswer,
     },
-    /// The caller has typed a part of the digits that answer a question of a flow. Secret ones are not
-    /// committed.
+    /// Partial input for a flow's digit collection. Secure digits are not committed.
     DigitsTyped {
         leg: LegId,
         prompt: u32,
         /// The digits so far.
         digits: String,
     },
-    /// Something that the caller has spoken is on the disks of two nodes, or could not get there.
+    /// The caller's recording is stored on two nodes, or replication failed.
     SoundKept {
         leg: LegId,
         recording: RecordingId,
-        /// Two nodes have it, or as many as there are.
+        /// Two nodes have it, or all nodes if there are fewer.
         is_safe: bool,
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
         is_silent: bool,
@@ -142,16 +138,15 @@ pub enum Observation {
         leg: LegId,
         media: MediaKind,
     },
-    /// Something has come from a caller who has proved nothing: sound, a key, or a report about our sound. Or the ACK of
-    /// our answer has come from a caller who is known by an address alone.
+    /// A guest sent RTP, DTMF or an RTCP report; or a caller authenticated only by address acknowledged our answer.
     LegHeard {
         leg: LegId,
     },
-    /// A message, greeting or recording was to be played, and no node that is up has its sound.
+    /// A message, greeting or recording could not be played, because no live node has its audio.
     SoundMissing {
         leg: LegId,
         sound: RecordingId,
-        /// No node of the exchange has it any more. Otherwise those that have it are only off.
+        /// No node has it any more. Otherwise its nodes are only down.
         is_lost: bool,
     },
     /// A voice bot has responded, attached data, or ended its session.
@@ -200,7 +195,7 @@ pub enum Observation {
 }
 
 impl Observation {
-    /// The end of a leg of which only the cause is known.
+    /// A leg end for which only the cause is known.
     pub fn leg_ended(leg: LegId, cause: Cause) -> Self {
         Self::LegEnded { leg, sip_call_id: String::new(), cause, forward: Vec::new(), other_than: None, quality: None }
     }
@@ -235,10 +230,9 @@ impl Observation {
         }
     }
 
-    /// True for observations that hold even if another node owns the call by now: far ends that
-    /// left and keys that were pressed. Answers and holds belong to the dialogs of the new owner,
-    /// and the timeouts and failures of a former owner say nothing about legs that another node has
-    /// resumed.
+    /// True for observations that remain valid after the owner changes: hangups and DTMF input. Answers and holds
+    /// belong to the new owner's dialogs, and a previous owner's timeouts and failures do not apply to legs that
+    /// another node has resumed.
     pub fn outlives_owner(&self) -> bool {
         match self {
             Self::LegEnded { cause, .. } => ![Cause::SILENCE, Cause::FAILURE].contains(cause),
@@ -256,7 +250,7 @@ impl Observation {
             Self::Bot { report, .. } => {
                 matches!(report.status, BotStatus::Active | BotStatus::Handover(_))
             }
-            // The next owner plays the prompt again, and then waits for a key itself.
+            // The new owner replays the prompt, and runs its own input timeout.
             Self::MenuAnswered { answer, .. } => *answer != MenuAnswer::Silence,
             Self::LegAnswered { .. }
             | Self::LegHeld { .. }

@@ -6,9 +6,8 @@ use crate::ports::FEATURE_LEVEL;
 use crate::site::{DialFormat, DialerSpec, DiallingMode, FlowStep, Site};
 
 impl Command {
-    /// True for a command whose commit may come some milliseconds later without harm: nobody waits
-    /// for the end of a call or for half a number, sound waits in memory, and a phone that registers waits for
-    /// half a second.
+    /// True if the command tolerates a few milliseconds of commit delay: nothing waits for a leg's end or partial
+    /// digits, audio is buffered in memory, and a registering phone waits half a second.
     pub fn is_deferrable(&self) -> bool {
         match self {
             Self::Register(_) | Self::RecordingKeys { .. } | Self::RecordingCopies { .. } => true,
@@ -19,13 +18,13 @@ impl Command {
         }
     }
 
-    /// True for a command until whose commit calls are silent.
+    /// True if calls have no audio until the command commits.
     pub fn is_urgent(&self) -> bool {
         matches!(self, Self::NodeDown { .. })
     }
 
-    /// The feature level from which on it may be proposed. Before, it is refused as unreadable
-    /// everywhere, since nodes may be up that cannot read it.
+    /// The lowest feature level at which it may be proposed. Below that, every node rejects it as unreadable, since
+    /// some may be unable to decode it.
     pub fn feature_level(&self) -> u32 {
         match levels::required_by(self) {
             level @ levels::FIRST_DERIVED.. => level,

@@ -1,4 +1,4 @@
-//! Orders about campaigns: their tasks, and the numbers that nobody may dial for them.
+//! Commands for campaign tasks and DNC lists.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,15 +9,15 @@ use crate::outbound::campaign::ListScan;
 use crate::outbound::task::NewTask;
 use crate::time::TimeMs;
 
-/// Changes of tasks, campaigns and opt-outs. Decisions.
+/// Changes to tasks, campaigns and opt-outs. Decisions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TaskChange {
-    /// An agent takes the next task: the phone of the agent rings, and then the customer is called.
+    /// An agent takes the next task: the agent's phone rings, then the customer is dialled.
     Next {
         agent: AgentId,
         /// Only from this campaign.
         campaign: Option<CampaignName>,
-        /// The exchange gives the task to an agent who has not asked for it.
+        /// The dialer assigned the task; the agent did not request it.
         is_paced: bool,
     },
     /// Starts the next calls of a predictive campaign.
@@ -28,21 +28,21 @@ pub enum TaskChange {
         /// The service level; `None` without callers.
         sl_permille: Option<u64>,
     },
-    /// Makes a task, unless an open one is there for the same customer.
+    /// Creates a task, unless the customer already has an open one.
     Add(NewTask),
-    /// Puts the next customers of a file, or those whom a rule has found, on the list of a campaign.
+    /// Adds the next batch of customers, from a file or a selection rule, to a campaign's list.
     List(TaskBatch),
-    /// Ends a task. If an agent is calling, no further call follows that one.
+    /// Closes a task. A call in progress is its last.
     Drop {
         task: TaskId,
-        /// The reason; may be empty.
+        /// May be empty.
         why: String,
     },
-    /// Notes when the customer wants to be called again.
+    /// Schedules the next call at the time that the customer requested.
     Again {
         task: TaskId,
         at: TimeMs,
-        /// The agent who will call then, if others should not.
+        /// The agent who must make that call, if any.
         agent: Option<AgentId>,
     },
     Pause {
@@ -58,7 +58,7 @@ pub enum TaskChange {
         client: ClientName,
         number: E164,
     },
-    /// A number may be dialled for campaigns again.
+    /// Removes a number from the DNC list.
     OptIn {
         number: E164,
     },
@@ -87,7 +87,7 @@ pub enum TaskChange {
     },
 }
 
-/// The calls that the pacer asks for. `apply` starts those that the abandon limit and all other checks admit.
+/// The calls that the pacer requests. `apply` starts those that pass the abandon limit and all other checks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Pace")]
 pub struct PacingPlan {
@@ -96,7 +96,7 @@ pub struct PacingPlan {
     pub after: Option<CallId>,
     /// Calls without a reserved agent.
     pub surplus: usize,
-    /// Agents who get a call of their own.
+    /// Agents for each of whom a call is placed.
     pub reserved: Vec<AgentId>,
 }
 
@@ -105,10 +105,10 @@ pub struct TaskBatch {
     pub campaign: CampaignName,
     /// The tasks, at most [`crate::limits::TASKS_PER_COMMAND`].
     pub tasks: Vec<NewTask>,
-    /// How far the rule of the campaign has looked at customers; `None` for tasks of a file.
+    /// The progress of the campaign's selection rule; `None` for tasks from a file.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub round: Option<ListScan>,
-    /// Leaves out the people whom the campaign has already reached.
+    /// Skips people whom the campaign has already reached.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub skip_reached: bool,
 }
@@ -116,10 +116,10 @@ pub struct TaskBatch {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewOptOut {
     pub number: E164,
-    /// The reason; may be empty.
+    /// May be empty.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub why: String,
-    /// The call in which the customer has said so.
+    /// The call in which the customer opted out.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub call: Option<CallId>,
 }
@@ -130,20 +130,20 @@ pub enum TaskReply {
         task: TaskId,
         is_new: bool,
     },
-    /// The agent's phone rings, and the customer is called next.
+    /// The agent's phone is ringing; the customer is dialled next.
     Begun {
         task: TaskId,
         call: CallId,
     },
-    /// Customers were put on a list.
+    /// Customers were added to a list.
     Listed {
         /// New tasks.
         made: u64,
-        /// Customers who were on the list already.
+        /// Customers who were already on the list.
         known: u64,
-        /// Those who cannot be called: place in the batch from 0, and reason.
+        /// Customers who cannot be called: the 0-based index in the batch, and the reason.
         refused: Vec<(u64, String)>,
-        /// Those whom `skip_reached` left out.
+        /// Customers skipped by `skip_reached`.
         #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
         reached: u64,
     },

@@ -1,4 +1,4 @@
-//! All that an agent has to say when a talk is over, as one command.
+//! An agent's complete wrap-up, as one command.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,28 +7,28 @@ use crate::crm::case::CaseChange;
 use crate::ids::{AgentId, CallId};
 use crate::outbound::task::NewTask;
 
-/// The end of the work on a talk: everything in it is written, or nothing.
+/// A call's wrap-up, which is applied atomically.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "TalkEnd")]
 pub struct WrapUpSubmission {
     pub call: CallId,
-    /// The agent whose talk it was; `None` = somebody else writes about the whole call.
+    /// The handling agent; `None` if another author submits it for the whole call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub agent: Option<AgentId>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub outcome: Option<String>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub note: Option<String>,
-    /// The customer's answer to the offer on the card.
+    /// The customer's response to the offer in the screen pop.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub offer: Option<OfferResult>,
-    /// A case that is opened or changed.
+    /// A case to open or update.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub case: Option<CaseChange>,
-    /// The next call with the customer for a campaign. If the talk was a call for the same campaign, its task goes on.
+    /// A follow-up campaign call. If this call was for the same campaign, its task continues.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub next: Option<NewTask>,
-    /// The agent's wrap-up ends.
+    /// Also ends the agent's wrap-up.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_done: bool,
 }

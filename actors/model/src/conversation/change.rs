@@ -13,10 +13,10 @@ use crate::time::TimeMs;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Routing")]
 pub enum InboundRouting {
-    /// An agent gets it.
+    /// It is routed to an agent.
     #[default]
     Queue,
-    /// The same, but nobody waits at the other end, so calls may interrupt it: a chat's offline form.
+    /// A chat's offline form: it is routed too, but the visitor is not waiting, so calls may interrupt it.
     Offline,
     /// It is stored and opens nothing, like an auto-reply or an opt-out.
     Store,
@@ -34,7 +34,7 @@ pub enum InboundRouting {
 }
 
 impl InboundRouting {
-    /// True for spam and history, which have no effect but to be stored.
+    /// True for spam and history, which are only stored.
     pub fn is_unrouted(&self) -> bool {
         matches!(self, Self::Spam | Self::History { .. })
     }
@@ -169,11 +169,11 @@ pub enum ConversationAction {
     Dismiss(u32),
     /// Deletes it with its messages and attachments.
     Delete,
-    /// Parks it until the other side writes.
+    /// Parks it until the customer replies.
     Pending,
-    /// Parks it until this time, or until the other side writes.
+    /// Parks it until this time, or until the customer replies.
     Snooze(TimeMs),
-    /// Gives a parked or closed one to the acting agent, or else routes it.
+    /// Assigns a parked or closed conversation to the acting agent, or else routes it.
     Resume,
     /// Makes this agent its owner, even if busy or signed out.
     Assign(AgentId),
@@ -182,7 +182,7 @@ pub enum ConversationAction {
     Spam,
 }
 
-/// A side of web chat whose connection affects routing.
+/// A web chat participant, whose connection affects routing.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename = "ChatParticipant")]
 pub enum Participant {
@@ -211,7 +211,7 @@ pub enum ConversationChange {
         account: AccountId,
         /// The batch size.
         max: u32,
-        /// The time to settle them in.
+        /// The lease within which the messages must be settled.
         lease_ms: u64,
         /// The receiver deduplicates, so a message with an expired lease is claimed again instead of becoming unknown.
         resend: bool,
@@ -227,7 +227,7 @@ pub enum ConversationChange {
         part: String,
         error: Option<String>,
     },
-    /// Stores a piece of an attachment in rows. Offset 0 mints its id.
+    /// Stores a chunk of an attachment in rows. Offset 0 mints its id.
     Upload {
         file: Attachment,
         /// Its conversation, if already known.

@@ -14,13 +14,14 @@ pub struct MailEnvelope {
     /// `To`. A reply without it goes to the customer.
     pub to: Vec<String>,
     pub cc: Vec<String>,
-    /// It is inbound, from a participant other than the customer.
+    /// Inbound from a participant other than the customer.
     pub is_third_party: bool,
-    /// It is inbound and needed no agent, like an out-of-office notice, so replies pass over it.
+    /// An inbound auto-reply, such as an out-of-office notice. It needs no agent and is never the default parent of a
+    /// reply.
     pub is_automatic: bool,
-    /// It belongs to a side thread: the customer is neither its sender nor a recipient.
+    /// Part of a side thread: the customer is neither the sender nor a recipient.
     pub is_side: bool,
-    /// The message that it answers or forwards.
+    /// The message being answered or forwarded.
     pub parent: Option<MessageId>,
     /// The parent is forwarded, with its attachments.
     pub is_forward: bool,
@@ -28,7 +29,8 @@ pub struct MailEnvelope {
     pub is_quoting: bool,
     /// The account's signature, rendered for the author.
     pub signature: String,
-    /// The author's masking. It applies to the forward or quotation, which they could send to themselves.
+    /// The author's masking level. Applied to forwarded and quoted text, which the author could otherwise send to
+    /// themselves unmasked.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub masking: PrivacyLevel,
 }
@@ -67,7 +69,7 @@ pub struct FailedRecipient {
 }
 
 impl FailedRecipient {
-    /// The error of a message that these recipients lack.
+    /// The message's error text, listing each failed recipient.
     pub fn summary(failed: &[Self]) -> String {
         let each: Vec<String> = failed.iter().map(|one| format!("{} ({})", one.address, one.error)).collect();
         format!("not delivered to {}", each.join(", "))

@@ -1,4 +1,4 @@
-//! What is derived from open conversations, so that no command scans them; and the work that a command leaves behind.
+//! Indexes over open conversations, so that no command has to scan them, and the follow-up work that a command queues.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,11 +14,11 @@ pub struct ConversationIndex {
     /// The ACD pools of each channel in use.
     pub lanes: BTreeMap<Medium, Dispatch>,
     pub lines: BTreeMap<((TenantId, QueueName), Medium), WaitingLine>,
-    /// Waiting chats by queue entry. Their lines order them by seniority, which survives a requeue.
+    /// Waiting chats by queue entry time. `lines` orders them by seniority instead, which survives a requeue.
     pub chat_entries: BTreeMap<(TenantId, QueueName), BTreeSet<(TimeMs, InteractionId)>>,
     /// Grouped by everything that their release depends on.
     pub deferred: BTreeMap<(TenantId, AccountId, QueueName), BTreeSet<InteractionId>>,
-    /// Without the parked ones.
+    /// Open conversations per account, excluding parked ones.
     pub open: BTreeMap<(TenantId, AccountId), usize>,
     pub parked: BTreeMap<(TenantId, AccountId), usize>,
     pub owned: BTreeMap<(TenantId, AgentId), BTreeSet<InteractionId>>,

@@ -42,12 +42,12 @@ pub fn alias(kind: AliasKind, (tenant, account, address): (&TenantId, &AccountId
     [vec![b'a', kind as u8], digest(&[tenant.as_str(), account.as_str(), &address, id])].concat()
 }
 
-/// The prefix of a conversation's aliases, by which they are deleted with it.
+/// The prefix of a conversation's aliases, used to delete them with the conversation.
 pub fn aliases_of(id: InteractionId) -> Vec<u8> {
     [b"b".as_slice(), &id.0.to_be_bytes()].concat()
 }
 
-/// The same for its attachments.
+/// The prefix of a conversation's attachments.
 pub fn attachments_of(id: InteractionId) -> Vec<u8> {
     [b"f".as_slice(), &id.0.to_be_bytes()].concat()
 }
@@ -77,7 +77,7 @@ pub(crate) fn outbox(tenant: &TenantId, account: &AccountId) -> Vec<u8> {
     [vec![b'o'], digest(&[tenant.as_str(), account.as_str()])].concat()
 }
 
-/// Like [`outbox`], without the messages of campaigns.
+/// Like [`outbox_prefix`], without campaign messages.
 pub fn priority_outbox(tenant: &TenantId, account: &AccountId) -> Vec<u8> {
     [vec![b'n'], digest(&[tenant.as_str(), account.as_str()])].concat()
 }
@@ -101,7 +101,7 @@ pub fn expiry(row: &ConversationRow, closed_at: TimeMs) -> Vec<u8> {
     [EXPIRY, &client, &closed_at.0.to_be_bytes(), &row.id.0.to_be_bytes()].concat()
 }
 
-/// The id that ends an expiry or attachment entry.
+/// The id at the end of an expiry or attachment key.
 pub fn trailing_id(key: &[u8]) -> u64 {
     key.last_chunk().copied().map_or(0, u64::from_be_bytes)
 }

@@ -1,4 +1,4 @@
-//! The progress of the IMAP passes that run beside the cursor, so that they never delay new mail.
+//! Progress of the background IMAP passes. They run independently of the cursor, so that they never delay new mail.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,13 +7,13 @@ use crate::time::TimeMs;
 /// One pass over a range of UIDs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MailPass {
-    /// The last UID that it has handled.
+    /// The last UID processed.
     pub position: u32,
-    /// The last UID of its range.
+    /// The last UID in the range.
     pub end: u32,
     /// Messages still to examine, as of its last listing.
     pub remaining: u64,
-    /// Messages that were too old for it.
+    /// Messages skipped as too old.
     pub skipped: u64,
     /// Messages that could not be downloaded or parsed.
     pub failed: u64,
@@ -32,21 +32,21 @@ impl MailPass {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MailImport {
-    /// Rises by one with every commit, which fences a connector that has been replaced.
+    /// Incremented by every commit, which fences a replaced connector.
     pub revision: u64,
     /// The mailbox, folder and UIDVALIDITY, as in the cursor.
     pub folder: String,
     /// When the folder was first opened at feature level 3.
     pub connected_at: TimeMs,
-    /// The start without a `start_date`; zero for an account that was connected at level 2.
+    /// The start time if no `start_date` is configured; zero for an account that was connected at level 2.
     pub default_start: TimeMs,
-    /// The start that `backlog` applies.
+    /// The start time in effect for `backlog`.
     pub start: TimeMs,
     /// Queues the unread mail that the first connection found.
     pub backlog: MailPass,
     /// Stores the rest of that mail as closed conversations; `None` without `import_history`.
     pub history: Option<MailPass>,
-    /// The retention period that `history` applies, ms.
+    /// The retention period in effect for `history`, ms.
     pub retention_ms: u64,
     /// Queues new mail that was left on the server at the limit of open conversations.
     pub overflow: MailPass,

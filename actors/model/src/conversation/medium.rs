@@ -42,7 +42,7 @@ impl Medium {
         matches!(self, Self::Chat | Self::Sms | Self::Connector)
     }
 
-    /// The kinds of its statistics per queue and per agent, as stored in keys.
+    /// The subject kinds of its per-queue and per-agent statistics, as stored in keys.
     pub fn subject_kinds(self) -> (&'static str, &'static str) {
         match self {
             Self::Chat => ("chat_queue", "chat_agent"),

@@ -15,7 +15,7 @@ use crate::time::TimeMs;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct MessageId {
     pub conversation: InteractionId,
-    /// Its sequence number there, from 1.
+    /// The sequence number within the conversation, from 1.
     pub seq: u32,
 }
 
@@ -109,7 +109,7 @@ pub struct MessageContent {
     /// The e-mail as it was received.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub original: Option<Attachment>,
-    /// What the channel could not read or had to leave out.
+    /// Notices about content that the channel could not parse or had to omit.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub notices: Vec<String>,
     /// Completed uploads.
@@ -122,7 +122,7 @@ pub struct MessageContent {
 }
 
 impl MessageContent {
-    /// Marks a notification about a customer to somebody else. No other message joins its conversation.
+    /// Marks a notification about a customer to a third party. No other message joins its conversation.
     pub const THIRD_PARTY_HEADER: &'static str = "third-party";
 
     pub fn text(text: impl Into<String>) -> Self {
@@ -245,12 +245,12 @@ pub struct Message {
     pub due: Option<TimeMs>,
     /// The provider's id of each part, and whether its receipt has arrived.
     pub parts: BTreeMap<String, bool>,
-    /// Somebody has acknowledged its failure.
+    /// A user has acknowledged the failure.
     pub dismissed: bool,
     /// The ids of the leading parts of an unfinished SMS that the SMSC has accepted. The next attempt skips them.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub accepted: Vec<String>,
-    /// If only some recipients of an e-mail have it, the others. The next attempt goes to them alone.
+    /// The outstanding recipients of a partially delivered e-mail. The next attempt goes only to them.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub undelivered: Vec<FailedRecipient>,
 }
@@ -269,7 +269,7 @@ impl Message {
         }
     }
 
-    /// True until somebody retries or dismisses a set-aside, failed or unknown message.
+    /// True for a set-aside, failed or unknown message until it is retried or dismissed.
     pub fn is_problem(&self) -> bool {
         !self.dismissed
             && matches!(self.status, MessageStatus::SetAside | MessageStatus::Failed | MessageStatus::Unknown)

@@ -1,4 +1,4 @@
-//! What a conversation carries from one agent session to the next: its owner, and what the statistics have counted.
+//! Conversation state that outlives an agent session: the owner and the statistics bookkeeping.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use crate::time::TimeMs;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConversationOwner {
     pub agent: AgentId,
-    /// The custody of that ID, so that a successor inherits nothing.
+    /// Identifies the current owner of the agent ID, so that a later owner inherits nothing.
     pub custody: u64,
 }
 
@@ -34,21 +34,21 @@ named_enum! {
     }
 }
 
-/// What the statistics have counted of a conversation, from feature level 3.
+/// Tracks how a conversation has been counted in the statistics, from feature level 3.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConversationCounts {
     /// The queues in which it counts as offered.
     pub queues: BTreeSet<QueueName>,
-    /// Its latest queue entry does not count: it was a return to one of them, or was retracted.
+    /// The latest queue entry is not counted: it re-entered one of `queues`, or was retracted.
     pub is_revisit: bool,
     pub is_accepted: bool,
     pub is_handled: bool,
     /// The interval and subjects that count its outcome. Not a `TimeMs`, because intervals ignore clock steps.
     pub outcome: Option<(u64, Vec<Subject>)>,
-    /// The same for its count as handled.
+    /// The interval and subjects in which it counts as handled.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub handled: Option<(u64, Vec<Subject>)>,
-    /// The same for each queue entry and departure, so that spam and duplicates can be retracted.
+    /// The interval and subject of each queue entry and exit, so that spam and duplicates can be retracted.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub facts: Vec<(u64, Subject, Fact)>,
     /// The account's business hours, and their total closed time when the first response became due.
@@ -65,7 +65,7 @@ impl ConversationRow {
         self.assignee() == Some(agent) || self.closed().is_none() && self.owner_id() == Some(agent)
     }
 
-    /// True if a visitor waits at the other end, so it has no owner and cannot be parked.
+    /// True for a chat with a waiting visitor, which has no owner and cannot be parked.
     pub fn is_live_chat(&self) -> bool {
         self.medium() == Medium::Chat && !self.offline
     }

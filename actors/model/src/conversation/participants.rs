@@ -1,4 +1,4 @@
-//! Who takes part in an e-mail conversation, and whom a reply goes to.
+//! The participants of an e-mail conversation, and the recipients of a reply.
 //!
 //! Participants are derived from the messages, so a merge or an erasure has no second list to update.
 
@@ -61,7 +61,7 @@ pub fn envelope_of(row: &ConversationRow, message: &Message) -> MailEnvelope {
     envelope
 }
 
-/// The customer, and everybody who wrote or received a recent message.
+/// The customer, and the senders and recipients of recent messages.
 pub fn addresses(rows: &dyn RowsRead, row: &ConversationRow) -> Vec<String> {
     let named = recent(rows, row).flat_map(|message| named_in(envelope_of(row, &message)));
     let mut all: Vec<String> = named.chain([row.party.address.clone()]).map(|one| one.to_lowercase()).collect();
@@ -87,7 +87,7 @@ pub fn reply_recipients(
 ) -> (Vec<String>, Vec<String>) {
     let mut others: Vec<String> = parent.iter().flat_map(|message| outsiders(site, row, message)).collect();
     if parent.is_none() {
-        // The latest inbound message, and whomever agents have added since.
+        // Use the latest inbound message, plus any recipients that agents have added since.
         let mut undelivered = Vec::new();
         for message in recent(rows, row).filter(|message| !message.content.envelope.is_side) {
             others.extend(outsiders(site, row, &message));
@@ -99,7 +99,7 @@ pub fn reply_recipients(
         }
         others.retain(|one| !undelivered.iter().any(|failed| is_same_address(&failed.address, one)));
     }
-    // That is a contact form's address, or the customer's before a correction.
+    // `claimed` is a contact form's address, or the customer's address before a correction.
     others.retain(|one| !is_same_address(one, &row.party.claimed));
     let mut envelope = MailEnvelope {
         to: match parent.is_some_and(|message| message.content.envelope.is_side) {
@@ -113,7 +113,7 @@ pub fn reply_recipients(
     (envelope.to, envelope.cc)
 }
 
-/// The message that a reply answers unless its author chooses one. It is one that the recipient already has.
+/// The parent of a reply unless the author chooses one. Always a message that the recipient already has.
 pub fn default_parent(rows: &dyn RowsRead, row: &ConversationRow, reply: &MailEnvelope) -> Option<Message> {
     let other = reply.to.first().filter(|_| !row.is_customer_in(reply));
     let mut ours = None;
@@ -131,7 +131,7 @@ pub fn default_parent(rows: &dyn RowsRead, row: &ConversationRow, reply: &MailEn
     ours
 }
 
-/// `None` for a stranger. It goes by `From`, so naming a participant in `Reply-To` admits nobody.
+/// `None` for a non-participant. Only `From` is checked, so a participant's address in `Reply-To` grants no access.
 pub fn sender_role(rows: &dyn RowsRead, row: &ConversationRow, from: &ConversationParty) -> Option<SenderRole> {
     let (party, author) = (&row.party, author(from));
     let is_same_form = is_same_address(&from.address, &party.address) && from.claimed == party.claimed;

@@ -151,7 +151,8 @@ pub fn customers_at(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, address:
     page.iter().filter_map(|(key, _)| read_customer(rows, tenant, &id_after(key, prefix.len())?)).collect()
 }
 
-/// The case that a conversation opened, if nothing else links it to a person. It has the subject and the note.
+/// The case opened from a conversation, if nothing else links it to a person. It contains the conversation's subject
+/// and note.
 pub fn anonymous_case(rows: &dyn RowsRead, row: &ConversationRow) -> Option<Case> {
     let case = read_case(rows, &row.tenant, row.case.filter(|_| row.opened_case)?)?;
     (case.content.customer.is_none() && case.content.number.is_none()).then_some(case)

@@ -1,13 +1,13 @@
 //! Splits a plain-text reply into new text, signature and quotation.
 //!
-//! Surveys and opt-outs close a message unseen if its new text says nothing else, so doubtful lines count as new text.
+//! Surveys and opt-outs auto-close a message whose new text has no other content, so ambiguous lines count as new text.
 //! `apply` depends on the result: a change needs a feature level.
 
 /// Mail clients wrap an attribution over at most this many lines.
 const ATTRIBUTION_LINES: usize = 3;
-/// A longer block is not taken for a signature.
+/// The maximum number of lines in a signature.
 const SIGNATURE_LINES: usize = 12;
-/// Nor is a longer line.
+/// The maximum length of a signature line.
 const SIGNATURE_LINE_BYTES: usize = 120;
 
 const ATTRIBUTION_STARTS: &str = "on |am |le |el |op |il |在";
@@ -40,7 +40,7 @@ const CHINESE_REQUESTS: &str = "请|我|不|没|未|退|取消|但|了|吗|坏|�
 /// The parts of a reply, each trimmed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReplyText {
-    /// What the sender wrote, including answers between and below quoted lines.
+    /// The sender's own text, including answers between and below quoted lines.
     pub new_text: String,
     /// The closing and signature.
     pub signature: String,
@@ -61,7 +61,7 @@ pub fn split(text: &str) -> ReplyText {
     let (mut own, mut quoted) = (Vec::<&str>::new(), Vec::<&str>::new());
     let (mut rest, mut is_forwarded) = (lines.as_slice(), false);
     while let Some((line, following)) = rest.split_first() {
-        // A forwarded message is news to its recipient.
+        // Forwarded content is new to the recipient, so it is not a quotation.
         is_forwarded |= is_forward_mark(line);
         let count = if is_forwarded { 0 } else { quoted_lines(rest) };
         if count == 0 {
@@ -164,7 +164,7 @@ fn attribution_lines(lines: &[&str]) -> Option<usize> {
     let count = head.position(|line| line.ends_with([':', '：']))? + 1;
     let (first, wrapped) = lines.get(..count)?.split_first()?;
     let starts = |line: &str| starts_with_any(line, ATTRIBUTION_STARTS) && line.contains(char::is_numeric);
-    // The sender's last line may stand directly above an attribution.
+    // The sender's last line may directly precede an attribution.
     let is_whole =
         wrapped.is_empty() || (starts(first) || first.contains('<')) && !wrapped.iter().any(|line| starts(line));
     let text = lines.get(..count)?.join(" ");
@@ -224,7 +224,7 @@ fn is_request(line: &str) -> bool {
 fn is_contact_line(line: &str) -> bool {
     let is_prose = |word: &str| match word.starts_with(char::is_lowercase) {
         true => !word.contains(['@', ':']) && !word.starts_with("www.") && !is_one_of(word, PARTICLES),
-        // Chinese has no capitals, so only the length tells a name from a sentence.
+        // Chinese has no capitals, so only length distinguishes a name from a sentence.
         false => {
             word.chars().filter(|letter| ('一'..='鿿').contains(letter)).count() > 3
                 && !contains_any(word, "公司|经理|：")

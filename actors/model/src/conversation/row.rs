@@ -59,7 +59,7 @@ pub enum ConversationPhase {
     Active(TimeMs),
     /// Closed at this time.
     Closed(TimeMs, CloseReason),
-    /// Waiting for the other side, since this time.
+    /// Waiting for the external party, since this time.
     Pending(TimeMs),
     /// Snoozed until this time.
     Snoozed(TimeMs),
@@ -72,7 +72,7 @@ pub struct ConversationRow {
     pub id: InteractionId,
     pub tenant: TenantId,
     pub account: AccountId,
-    /// Who wrote first.
+    /// The direction of the first message.
     pub direction: Direction,
     pub party: ConversationParty,
     /// The subject; may be empty.
@@ -100,7 +100,7 @@ pub struct ConversationRow {
     /// The conversations that were merged into it, with their parties' addresses.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub merged: BTreeMap<InteractionId, String>,
-    /// What the statistics have counted.
+    /// Statistics bookkeeping.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub counts: ConversationCounts,
     /// The client of its first queue.
@@ -110,7 +110,7 @@ pub struct ConversationRow {
     /// The customer's VIP tier.
     pub tier: Option<String>,
     pub case: Option<CaseId>,
-    /// That case was opened from this conversation, rather than linked to it.
+    /// `case` was opened from this conversation, rather than linked to it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub opened_case: bool,
     pub campaign: Option<CampaignName>,
@@ -120,13 +120,13 @@ pub struct ConversationRow {
     pub offline: bool,
     /// The customer has ended it; the agent is wrapping up.
     pub customer_left: bool,
-    /// Since when the chat visitor has been disconnected.
+    /// When the chat visitor disconnected.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub gone_at: Option<TimeMs>,
     pub started_at: TimeMs,
-    /// When it was last written in or accepted.
+    /// The time of the last message or acceptance.
     pub updated_at: TimeMs,
-    /// Since when the customer has been waiting for a reply.
+    /// When the customer started waiting for a reply.
     pub unanswered_since: Option<TimeMs>,
     /// The time to the first reply by a person, ms.
     pub first_response_ms: Option<u64>,
@@ -152,7 +152,7 @@ pub struct ConversationRow {
     pub score: Option<u8>,
     /// Its next deadline.
     pub due: Option<TimeMs>,
-    /// Rises with every change, including those of its messages.
+    /// Incremented on every change, including changes to its messages.
     pub revision: u64,
 }
 
@@ -175,7 +175,7 @@ impl ConversationRow {
         Some((at, reason))
     }
 
-    /// True if it keeps its agent from calls now.
+    /// True if it currently blocks call offers to its agent.
     pub fn is_blocking(&self) -> bool {
         self.blocks_calls && self.gone_at.is_none()
     }
@@ -223,15 +223,15 @@ pub struct AccountRow {
     /// A restore has moved the cursor back, and the connector has not set it since.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_rewound: bool,
-    /// The last attempt met a provider fault.
+    /// The last attempt failed with a provider fault.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_probing: bool,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub mail_import: Option<super::MailImport>,
     pub outbox: u64,
-    /// When the first of them is due.
+    /// When the first outbox message is due.
     pub next_due: Option<TimeMs>,
-    /// Set-aside, failed and unknown messages that nobody has dismissed.
+    /// The number of undismissed set-aside, failed and unknown messages.
     pub problems: u64,
     pub attachment_bytes: u64,
 }
@@ -246,21 +246,22 @@ pub struct InboxSlot {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Inbox {
-    /// Those that are offered or active.
+    /// Offered and active conversations.
     pub slots: BTreeMap<InteractionId, InboxSlot>,
     /// Consecutive timeouts.
     pub missed: u32,
     /// Too many timeouts: no more offers until the agent presses Ready. Calls are not affected.
     pub away: bool,
-    /// A desktop or API client follows it, which chat offers require.
+    /// A desktop or API client is subscribed, which chat offers require.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_connected: bool,
-    /// The agent took chats below feature level 3, possibly through a program that reports no presence.
+    /// Presence is assumed: the agent took chats below feature level 3, possibly through an API client that reports no
+    /// presence.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_assumed: bool,
-    /// When the last one was offered.
+    /// The time of the last offer.
     pub offered_at: TimeMs,
-    /// The number of that offer.
+    /// The sequence number of the last offer.
     pub last_offer: u64,
     /// Conversations accepted since sign-in.
     pub accepted: u64,
@@ -278,7 +279,7 @@ impl Inbox {
         self.slots.values().any(|slot| slot.blocks_calls)
     }
 
-    /// The agent has shown a sign of life.
+    /// Clears the away state after agent activity.
     pub fn mark_present(&mut self) {
         (self.missed, self.away) = (0, false);
     }

@@ -1,4 +1,4 @@
-//! The parts of concatenated inbound SMS. They are replicated, because the SMSC forgets each once it is acknowledged.
+//! The parts of concatenated inbound SMS. They are replicated, because the SMSC discards each once it is acknowledged.
 
 use std::collections::BTreeMap;
 
@@ -9,14 +9,14 @@ use crate::ids::{AccountId, TenantId};
 use crate::number::E164;
 use crate::time::TimeMs;
 
-/// The header of a text that the carrier reported as an opt-out, whatever its words. Never set before feature level 3.
+/// Marks a text that the carrier reported as an opt-out, regardless of its content. Never set before feature level 3.
 pub const OPT_OUT_HEADER: &str = "opt-out";
-/// The header of a keyword that answered an agent's question, and so is no opt-out. Never set before feature level 3.
+/// Marks a keyword that answered an agent's question and so is not an opt-out. Never set before feature level 3.
 pub const ANSWER_HEADER: &str = "answer";
 /// The header with the number that a text was sent to, if that is not the account's `from`.
 pub const TO_HEADER: &str = "to";
 
-/// What the parts of one text have in common.
+/// The fields shared by all parts of one text.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SmsEnvelope {
     /// The receiving account.
@@ -43,7 +43,7 @@ pub struct SmsPart {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reassembly {
-    /// So far, every part repeats one of a finished text.
+    /// Every part so far duplicates a part of a finished text.
     Duplicate,
     /// Still to be added to a conversation.
     Pending,
@@ -70,7 +70,7 @@ pub struct SmsPartsRow {
 pub enum SmsChange {
     /// Stores the part with this number.
     Part(SmsEnvelope, u8, SmsPart),
-    /// This text is in its conversation.
+    /// This text has been added to its conversation.
     Finished(u64),
     /// This number opted out of this account's texts.
     Stop(AccountId, E164),

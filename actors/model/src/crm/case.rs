@@ -1,8 +1,7 @@
-//! Cases: things for which a customer waits, such as the answer to a complaint. Each has an owner and a date, and
-//! stays open until somebody closes it.
+//! Cases: customer issues, such as complaints. Each has an owner and a due date, and stays open until it is closed.
 //!
-//! Four kinds are built in; the site may change them, and add others. Cases are rows like records, read by key and by
-//! bounded scan: see [`CaseList`] for the lists in which they stand.
+//! Four case types are built in; the site may override them and add others. Like records, cases are stored rows that
+//! are read by key and by bounded scan; see [`CaseList`] for their indexes.
 
 pub mod action;
 pub mod appointment;
@@ -34,7 +33,7 @@ use crate::limits;
 use crate::number::E164;
 use crate::time::TimeMs;
 
-/// Names that each case has without any word in the site. No field of a kind may have one of them.
+/// The built-in fields of every case. A case type may not declare a field with one of these names.
 pub const OWN_FIELDS: [&str; 13] = [
     "id",
     "kind",
@@ -56,10 +55,10 @@ pub const NOBODY: &str = "nobody";
 named_enum! {
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     pub enum CaseState {
-        /// Its owner has something to do.
+        /// Waiting for action by its owner.
         #[default]
         Open = "open",
-        /// Others have: the customer, or a supplier. Its dates stand all the same.
+        /// Waiting for the customer or a supplier. Its deadlines still apply.
         Waiting = "waiting",
         Closed = "closed",
     }
@@ -85,7 +84,7 @@ impl fmt::Display for CaseOwner {
 }
 
 impl CaseOwner {
-    /// Reads an owner such as `agent:anna`, `team:service` or `queue:main`.
+    /// Parses an owner such as `agent:anna`, `team:service` or `queue:main`.
     pub fn parse(text: &str) -> Option<Self> {
         let (kind, name) = text.split_once(':')?;
         let name = Some(name.trim()).filter(|name| !name.is_empty())?;
@@ -100,43 +99,43 @@ impl CaseOwner {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CaseStep {
-    /// Its name, which tells it from the other steps.
+    /// Identifies the step within its case type.
     pub title: String,
-    /// How long it may take; `None` = as long as the case.
+    /// The step's SLA; `None` if only the case's due date applies.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub due: Option<SlaDuration>,
 }
 
-/// A kind of case.
+/// A case type.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CaseSpec {
     pub title: String,
-    /// How long it may take; `None` = until the date that somebody gives.
+    /// The resolution SLA; `None` if due dates are set manually.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub due: Option<SlaDuration>,
-    /// So long before that the owner is reminded; `None` = not at all.
+    /// How long before the due date the owner is reminded; `None` for no reminder.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub remind: Option<SlaDuration>,
-    /// Only the time counts in which these are open; `None` = all time does.
+    /// The business hours during which SLA time runs; `None` for wall-clock time.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub hours: Option<HoursName>,
-    /// Its steps in order.
+    /// The workflow steps, in order.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub steps: Vec<CaseStep>,
-    /// Its fields, in the order in which people read them.
+    /// Custom fields, in display order.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub fields: Vec<FieldSpec>,
-    /// The owner of a new one; `None` = the agent who took it.
+    /// The default owner; `None` for the agent who opens the case.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub owner: Option<CaseOwner>,
-    /// The campaign that has a task for each promised call back; `None` = its owner remembers it alone.
+    /// The campaign that gets a task for each promised callback; `None` leaves callbacks to the owner.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub campaign: Option<CampaignName>,
-    /// Score that a caller with an open one has in queues, beside that of the tier.
+    /// Queue priority of a caller with an open case of this type, added to the tier's weight.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub priority: i64,
-    /// Its actions, in the order in which they start.
+    /// Actions, in start order.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub actions: Vec<CaseAction>,
 }
@@ -146,56 +145,54 @@ impl CaseSpec {
         self.steps.iter().find(|step| step.title == title)
     }
 
-    /// The step that follows one; the first one for a case that has none yet.
+    /// The step after `title`, or the first step if the case has none yet.
     pub fn next_step(&self, title: &str) -> Option<&CaseStep> {
         let place = self.steps.iter().position(|step| step.title == title);
         self.steps.get(place.map_or(0, |place| place + 1))
     }
 }
 
-/// The part of a case that people write.
+/// The user-editable part of a case.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CaseContent {
     pub kind: KindName,
-    /// The matter in a line; may be empty.
+    /// A one-line summary; may be empty.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub subject: String,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub state: CaseState,
-    /// The owner; `None` = nobody yet.
+    /// `None` while unassigned.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub owner: Option<CaseOwner>,
-    /// The step at which it is; empty if the kind has none.
+    /// The current step; empty if the case type has none.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub step: String,
-    /// When it has to be closed.
+    /// The resolution deadline.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub due: Option<TimeMs>,
-    /// When somebody has promised to call back.
+    /// The time of a promised callback.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub call_back: Option<TimeMs>,
-    /// The customer who waits.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub customer: Option<CustomerId>,
-    /// The client company for which it is.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,
-    /// The number to call back, if the customer was not known.
+    /// The callback number, if the customer is unknown.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub number: Option<E164>,
-    /// The values of its fields, by name.
+    /// Custom field values, by name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub fields: BTreeMap<String, String>,
 }
 
 impl CaseContent {
-    /// Checks lengths and counts, whatever the kind is.
+    /// Checks the size limits, which do not depend on the case type.
     pub fn check(&self) -> Result<(), String> {
         check_single_line("the subject", &self.subject, limits::CASE_SUBJECT_BYTES)?;
         check_total_bytes(check_fields(&self.fields)?)
     }
 
-    /// The texts that are no fields of the kind, by the names in [`OWN_FIELDS`].
+    /// The values of the built-in fields, named as in [`BUILT_IN_FIELDS`].
     pub fn built_in_fields(&self) -> Vec<(&'static str, String)> {
         vec![
             ("kind", self.kind.to_string()),
@@ -215,7 +212,7 @@ impl CaseContent {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CaseNote {
     pub at: TimeMs,
-    /// The writer; `None` = the exchange itself.
+    /// The author; `None` for a system note.
     pub by: Option<String>,
     pub text: String,
 }
@@ -224,11 +221,10 @@ pub struct CaseNote {
 pub struct Case {
     pub id: CaseId,
     pub tenant: TenantId,
-    /// The part that people write.
     pub content: CaseContent,
-    /// Rises by one with each change of the content, from 1.
+    /// Incremented on each content change, from 1.
     pub version: u64,
-    /// When it was opened first.
+    /// When it was first opened.
     pub opened_at: TimeMs,
     /// When the content was last changed.
     pub updated_at: TimeMs,
@@ -236,14 +232,13 @@ pub struct Case {
     pub closed_at: Option<TimeMs>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub reopened: u32,
-    /// The calls about it; the one from which it came is the first.
+    /// Related calls, starting with the originating call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub calls: Vec<CallId>,
     /// The queue of the first call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub queue: Option<QueueName>,
-    /// The number is surely that of the person who waits: the first call has proved it, or somebody has written it
-    /// down.
+    /// The number is known to be the customer's: the first call authenticated it, or a user entered it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_proven: bool,
     /// Its notes, oldest first.
@@ -254,10 +249,10 @@ pub struct Case {
     pub appointments: Vec<appointment::Appointment>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub remind_at: Option<TimeMs>,
-    /// When its present step has to be over.
+    /// The deadline of the current step.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub step_due: Option<TimeMs>,
-    /// Its dates up to then have been told to its owner.
+    /// The owner has been notified of all dates up to this time.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub told_to: TimeMs,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -275,13 +270,13 @@ impl Case {
         self.content.state != CaseState::Closed
     }
 
-    /// True if it should have been closed already, and its owner was told so.
+    /// True if it is open past its due date and the owner has been notified.
     pub fn is_overdue(&self) -> bool {
         let due = self.content.due;
         self.is_open() && due.is_some_and(|due| due <= self.told_to)
     }
 
-    /// Its dates; none once it is closed.
+    /// Its reminders and deadlines; none once it is closed.
     fn dates(&self) -> impl Iterator<Item = TimeMs> {
         let (due, call_back) = (self.content.due, self.content.call_back);
         let dates = [self.remind_at, self.step_due, call_back, due];
@@ -290,29 +285,30 @@ impl Case {
         dates.filter(move |_| self.is_open())
     }
 
-    /// The earliest of its dates, also if it has come already.
+    /// Its earliest date, even if that has passed.
     pub fn first_date(&self) -> Option<TimeMs> {
         self.dates().min()
     }
 
-    /// The next of its dates of which its owner is told.
+    /// The next date that is due a notification.
     pub fn next_date(&self) -> Option<TimeMs> {
         self.dates().filter(|date| *date > self.told_to).min()
     }
 
-    /// Notes a call about it. False if it is known.
+    /// Links a call to the case. Returns false if it was already linked.
     pub fn add_call(&mut self, call: CallId) -> bool {
         if self.calls.contains(&call) {
             return false;
         }
         if self.calls.len() >= limits::CASE_CALLS {
+            // Keep the originating call at index 0.
             self.calls.remove(1);
         }
         self.calls.push(call);
         true
     }
 
-    /// The product that it is about: the first of its fields that names one.
+    /// The value of its first field that links to a product.
     pub fn product(&self, spec: &CaseSpec) -> Option<&str> {
         let is_product = |field: &&FieldSpec| match &field.form {
             FieldType::Link(kind) => kind.as_str() == "product",
@@ -330,7 +326,7 @@ pub enum CaseChange {
     Edit(CaseEdit),
 }
 
-/// A case that is to be opened. What is absent comes from its kind, or from the call.
+/// A request to open a case. Unset values default from the case type or the call.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewCase {
     pub kind: KindName,
@@ -338,31 +334,31 @@ pub struct NewCase {
     pub subject: String,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub fields: BTreeMap<String, String>,
-    /// The customer who waits; `None` = that of the call.
+    /// Defaults to the call's customer.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub customer: Option<CustomerId>,
-    /// The client company; `None` = that of the call, or of the customer.
+    /// Defaults to the client of the call or the customer.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,
-    /// The number to call back; `None` = that of the call.
+    /// The callback number; defaults to the call's.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub number: Option<E164>,
-    /// The owner; `None` = as the kind says.
+    /// Defaults to the case type's owner.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub owner: Option<CaseOwner>,
-    /// When it has to be closed; `None` = as the kind says.
+    /// The resolution deadline; defaults to the case type's SLA.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub due: Option<TimeMs>,
-    /// When somebody has promised to call back.
+    /// The time of a promised callback.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub call_back: Option<TimeMs>,
     /// The first note; may be empty.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub note: String,
-    /// The call from which it comes.
+    /// The originating call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub call: Option<CallId>,
-    /// The agent who takes it.
+    /// The agent who opens it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub agent: Option<AgentId>,
     /// Opening it triggers no actions, as in an import.
@@ -399,14 +395,14 @@ impl NewCase {
     }
 }
 
-/// Changes of a case. What is absent stays.
+/// A partial update of a case. Unset fields are left unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CaseEdit {
     pub case: CaseId,
-    /// The version from which the change was made; `None` changes any.
+    /// The expected version, for optimistic locking; `None` skips the check.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub expected: Option<u64>,
-    /// Another state. A closed case that gets one is opened again, with dates as a new one has them.
+    /// The new state. Reopening a closed case resets its dates as for a new case.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub state: Option<CaseState>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -415,20 +411,20 @@ pub struct CaseEdit {
     pub owner: Option<CaseOwner>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub subject: Option<String>,
-    /// Fields to set; an empty text removes one.
+    /// Fields to set; an empty value removes the field.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub fields: BTreeMap<String, String>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub customer: Option<CustomerId>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub due: Option<TimeMs>,
-    /// Another time for the call back; 0 = there is none to be made any more.
+    /// The new callback time; 0 cancels the callback.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub call_back: Option<TimeMs>,
-    /// A further note; empty = none.
+    /// A note to append, unless empty.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub note: String,
-    /// A call about it.
+    /// A call to link.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub call: Option<CallId>,
 }
@@ -440,7 +436,7 @@ pub enum CaseStepTarget {
     Named(String),
 }
 
-/// The kinds that every site has, unless it names one of them itself.
+/// The built-in case types. A site overrides one by declaring a type of the same name.
 pub fn built_in_kinds() -> &'static BTreeMap<KindName, CaseSpec> {
     static KINDS: LazyLock<BTreeMap<KindName, CaseSpec>> = LazyLock::new(make_built_in);
     &KINDS

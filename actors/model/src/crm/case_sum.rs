@@ -1,11 +1,11 @@
-//! How many cases of a kind are open, and how many of these are overdue. Cases themselves are not held in memory.
+//! Open and overdue counts per case type. Cases themselves are not held in memory.
 
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{KindName, TenantId};
 use crate::time::TimeMs;
 
-/// The open cases of a kind; there is no row for a kind without any.
+/// A summary of the open cases of a type. A type without open cases has no row.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CaseSumRow {
     pub tenant: TenantId,
@@ -14,10 +14,10 @@ pub struct CaseSumRow {
     pub open: u64,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub overdue: u64,
-    /// The earliest date of an open one.
+    /// The earliest due date.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub first_due: Option<TimeMs>,
-    /// When the owner of one of them is to be told of a date.
+    /// When the next owner notification is due.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub look_at: Option<TimeMs>,
 }

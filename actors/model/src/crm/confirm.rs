@@ -1,7 +1,7 @@
-//! Key fields of customers that somebody has confirmed: a value that is there may still be wrong, or old.
+//! Confirmation of customers' key fields, whose stored values may be wrong or stale.
 //!
-//! An agent confirms a value with a key, or by writing it down. Another value has to be confirmed anew, and the site says
-//! for which fields that counts, and for how long.
+//! An agent confirms a value explicitly or by entering it. A changed value must be confirmed again. The site configures
+//! which fields need confirmation and how long it stays valid.
 
 use std::collections::BTreeMap;
 
@@ -16,15 +16,15 @@ use crate::time::TimeMs;
 #[serde(rename = "Confirmation")]
 pub struct FieldConfirmation {
     pub at: TimeMs,
-    /// The name of the token with which it was confirmed.
+    /// The name of the confirming token.
     pub by: String,
 }
 
-/// Confirmations by the names of their fields.
+/// Confirmations by field name.
 pub type FieldConfirmations = BTreeMap<String, FieldConfirmation>;
 
 impl Profile {
-    /// The text of a field, or of something that each customer has, such as `name`. Empty if it is not filled in.
+    /// The value of a custom field, or of a built-in one such as `name`. Empty if unset.
     pub fn field_text(&self, name: &str) -> String {
         let mut own = self.built_in_fields().into_iter();
         let own = own.find(|(own, _)| *own == name).map(|(_, text)| text);
@@ -33,8 +33,8 @@ impl Profile {
     }
 }
 
-/// The confirmations of a customer who gets another profile. `known` is the customer before, and `by` the person who
-/// writes the new texts down; `None` for files and programs, whose texts nobody has confirmed yet.
+/// A customer's confirmations after a profile update. `existing` is the customer before the update, and `by` the user
+/// who entered the new values; it is `None` for imports and API clients, whose values are unconfirmed.
 pub fn updated_confirmations(
     known: Option<&Customer>,
     profile: &Profile,
@@ -48,7 +48,7 @@ pub fn updated_confirmations(
         let before = known.map(|known| known.profile.field_text(name));
         before.unwrap_or_default() == text
     };
-    // Also those of fields that are no key fields now: they may be again.
+    // Keep the confirmations of former key fields too, since they may become key fields again.
     confirmed.retain(|name, _| is_same(name, &profile.field_text(name)));
     for field in fields.iter().filter(|field| field.key) {
         let text = profile.field_text(&field.name);
@@ -61,7 +61,7 @@ pub fn updated_confirmations(
 }
 
 impl Customer {
-    /// The key fields that are filled in and still have to be confirmed, in the order of the site.
+    /// The populated key fields that still need confirmation, in configuration order.
     pub fn unconfirmed_fields<'f>(&self, fields: &'f [FieldSpec], now: TimeMs) -> Vec<&'f FieldSpec> {
         let is_open = |field: &&FieldSpec| {
             let Some(days) = field.confirm_days.filter(|_| field.key) else {

@@ -1,4 +1,4 @@
-//! Customers and the rules for their texts.
+//! Customers and the validation of their profiles.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,26 +18,25 @@ use crate::number::E164;
 use crate::ports::{RowsRead, Table};
 use crate::time::TimeMs;
 
-/// Names that each customer has without any word in the site. A site may declare them to give them a title, or to
-/// make them key fields.
+/// The built-in fields of every customer. A site may declare them to set a title or to make them key fields.
 pub const OWN_FIELDS: [&str; 7] = ["id", "name", "tier", "tags", "number", "owner", "client"];
 
-/// The texts and numbers that people write about a customer.
+/// The user-editable part of a customer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Profile {
-    /// The id in the company's own system; empty in a command that lets `apply` mint one.
+    /// The id in the company's own system. If it is empty in a command, `apply` mints one.
     pub id: CustomerId,
     pub name: String,
-    /// Tier, by the name in the site file; one that the site does not know gives no priority.
+    /// The tier's name in the site file. An unknown tier gives no priority.
     pub tier: Option<String>,
     pub tags: BTreeSet<String>,
-    /// Further fields, by name.
+    /// Custom fields, by name.
     pub fields: BTreeMap<String, String>,
-    /// Numbers, the main one first.
+    /// Phone numbers, primary first.
     pub numbers: Vec<E164>,
-    /// The agent who looks after this customer.
+    /// The agent responsible for this customer.
     pub owner: Option<AgentId>,
-    /// The client company whose customer it is. One number may belong to customers of several.
+    /// The client that the customer belongs to. Customers of different clients may share a number.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,
 }
@@ -45,9 +44,8 @@ pub struct Profile {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Customer {
     pub tenant: TenantId,
-    /// The part that people write.
     pub profile: Profile,
-    /// Rises by one with each change of the profile, from 1.
+    /// Incremented on each profile change, from 1.
     pub version: u64,
     pub created_at: TimeMs,
     /// When the profile was last changed.
@@ -56,46 +54,45 @@ pub struct Customer {
     pub last_contact_at: Option<TimeMs>,
     /// The agent who last talked with this customer.
     pub last_agent: Option<AgentId>,
-    /// The hashes of the rows that periodic copies have taken last, by the ids of their imports, and those of the texts
-    /// that came from a file, by column. While a source says the same, what people and other sources have written here
-    /// since stays.
+    /// Hashes of the source row that each CRM sync last imported, by import id, and of values imported from a file, by
+    /// column. While a source is unchanged, later edits by users and other sources are preserved.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub copied: BTreeMap<String, u64>,
-    /// The company's own system from which the profile was fetched, and when; `None` if it never was.
+    /// The external CRM that the profile was last fetched from, and when.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub fetched: Option<FetchOrigin>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub written_by: WrittenBy,
-    /// Everything that was worked out about the customer.
+    /// Derived segmentation data.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub standing: DerivedProfile,
-    /// The last offer that the customer has answered.
+    /// The last offer that the customer responded to.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub offered: Option<LastOffer>,
-    /// The log index of the entry in which something has happened to the customer last. 0 in a row of an older program,
-    /// which is not among the numbers of standings before the customer is sorted.
+    /// The log index of the last entry that affected the customer. 0 in a row written by an older version; such a
+    /// customer is left out of the segmentation counts until re-segmented.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub touched: u64,
-    /// Values that somebody has confirmed, by the names of their fields.
+    /// Field confirmations, by field name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub confirmed: FieldConfirmations,
 }
 
 impl Customer {
-    /// The agent the customer would best talk to: the owner, else the agent of the last talk.
+    /// The owner, or else the agent of the last connected call.
     pub fn preferred_agent(&self) -> Option<&AgentId> {
         self.profile.owner.as_ref().or(self.last_agent.as_ref())
     }
 
-    /// False for the customer of another client company than the one that is called: what one company knows is not
-    /// told to those who answer for another.
+    /// False if the customer belongs to a client other than the one called: one client's data is not shown to agents
+    /// answering for another.
     pub fn is_visible_to(&self, called: Option<&ClientName>) -> bool {
         let own = self.profile.client.as_ref();
         own.is_none() || called.is_none() || own == called
     }
 }
 
-/// Refuses a text that has several lines or is longer than `max` bytes.
+/// Rejects text that has control characters, including line breaks, or exceeds `max` bytes.
 pub(super) fn check_single_line(what: &str, text: &str, max: usize) -> Result<(), String> {
     if text.len() > max {
         return Err(format!("{what} is longer than {max} bytes"));
@@ -118,7 +115,7 @@ fn count(what: &str, length: usize, max: usize) -> Result<(), String> {
     Ok(())
 }
 
-/// Checks lengths and counts of fields. Returns the bytes of all names and texts.
+/// Checks the number and size of fields. Returns the total size of their names and values.
 pub(super) fn check_fields(fields: &BTreeMap<String, String>) -> Result<usize, String> {
     count("fields", fields.len(), limits::CUSTOMER_FIELDS)?;
     for (name, text) in fields {
@@ -141,7 +138,7 @@ pub(super) fn check_total_bytes(bytes: usize) -> Result<(), String> {
     Ok(())
 }
 
-/// `fields`, with the `known` values of all fields outside `columns`.
+/// `fields`, plus the `existing` values of all fields not in `columns`.
 pub(super) fn overlay_fields(
     mut fields: BTreeMap<String, String>,
     known: &BTreeMap<String, String>,
@@ -153,12 +150,12 @@ pub(super) fn overlay_fields(
 }
 
 impl Profile {
-    /// A hash of it, by which a periodic copy knows a row again.
+    /// A hash by which a CRM sync recognises an unchanged row.
     pub fn digest(&self) -> u64 {
         hash_u64(&crate::encoding::encode(self))
     }
 
-    /// This profile as far as a source has these columns, and `known` in everything else.
+    /// Takes `columns` from this profile and everything else from `existing`.
     #[must_use]
     pub fn overlay(self, known: &Self, columns: &BTreeSet<String>) -> Self {
         let has = |name: &str| columns.contains(name);
@@ -176,7 +173,7 @@ impl Profile {
         }
     }
 
-    /// The texts that are no further fields, by the names in [`OWN_FIELDS`].
+    /// The values of the built-in fields, named as in [`BUILT_IN_FIELDS`].
     pub fn built_in_fields(&self) -> Vec<(&'static str, String)> {
         let numbers: Vec<String> = self.numbers.iter().map(ToString::to_string).collect();
         let tags: Vec<&str> = self.tags.iter().map(String::as_str).collect();
@@ -191,7 +188,7 @@ impl Profile {
         ]
     }
 
-    /// True if a field is filled in, in the form that the site gives it.
+    /// True if the field has a value that is valid for its configured type.
     pub fn has_field(&self, field: &FieldSpec) -> bool {
         match field.name.as_str() {
             "id" => true,
@@ -208,13 +205,13 @@ impl Profile {
         }
     }
 
-    /// The key fields that are missing, in the order of the site. Without any, the customer is of full use.
+    /// The missing key fields, in configuration order. The profile is complete if there are none.
     pub fn missing_fields<'f>(&self, fields: &'f [FieldSpec]) -> Vec<&'f FieldSpec> {
         let keys = fields.iter().filter(|field| field.key);
         keys.filter(|field| !self.has_field(field)).collect()
     }
 
-    /// Checks lengths and counts.
+    /// Checks the size limits.
     pub fn check(&self) -> Result<(), String> {
         let name_max = limits::CUSTOMER_NAME_BYTES;
         check_single_line("the id", self.id.as_str(), limits::CUSTOMER_ID_BYTES)?;
@@ -249,7 +246,7 @@ pub fn customers_by_number(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, n
     ids.filter_map(|id| read_customer(rows, tenant, &id)).collect()
 }
 
-/// The rows under which a customer is found.
+/// A customer's index keys.
 pub fn index_rows(tenant: &TenantId, profile: &Profile) -> Vec<(Table, Vec<u8>)> {
     let numbers = profile.numbers.iter().map(|number| {
         let key = keys::by_number(tenant, *number, &profile.id);

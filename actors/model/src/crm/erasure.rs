@@ -1,11 +1,11 @@
-//! Erasures: somebody wants that the exchange forgets a person.
+//! Erasure of a data subject's personal data.
 //!
-//! While it goes on, the row has the person in plain words, since the tables are searched for these. Then it has only
-//! marks: hashes of the id and the numbers, made with a key of the exchange. By them the person is found again in an
-//! older backup, and by nobody who does not have that key.
+//! While an erasure runs, its row holds the subject's identifiers in plaintext, because the tables are searched for
+//! them. Afterwards only tombstones remain: keyed hashes of the id and the numbers. They identify the subject in an
+//! older backup, but only to a holder of the cluster's key.
 //!
-//! A row stays in memory until every node has confirmed that its disk has nothing of the person any more. Then it
-//! goes to [`Table::Erased`], where it stays.
+//! The row stays in memory until every node has confirmed that the data is purged from its disk. It then moves to
+//! [`Table::Erased`] permanently.
 //!
 //! [`Table::Erased`]: crate::ports::Table::Erased
 
@@ -20,22 +20,22 @@ use crate::number::E164;
 use crate::ports::Table;
 use crate::time::TimeMs;
 
-/// A hash of the id or of a number of a person.
+/// A keyed hash of a data subject's id or number.
 pub type Tombstone = [u8; 16];
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "EraseWish")]
 pub struct EraseRequest {
-    /// The customer …
+    /// The customer to erase.
     pub customer: Option<CustomerId>,
-    /// … or the number of somebody who is no customer.
+    /// The number of a subject who is not a customer.
     pub number: Option<E164>,
-    /// The e-mail address of somebody who is no customer.
+    /// The e-mail address of a subject who is not a customer.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub email: Option<String>,
-    /// The marks of the id and of all numbers, at most [`crate::limits::ERASURE_MARKS`].
+    /// The tombstones of the id and all numbers, at most [`crate::limits::ERASURE_MARKS`].
     pub marks: Vec<Tombstone>,
-    /// The sealed key with which the marks were made, if the exchange had none yet.
+    /// The encrypted hash key of the tombstones, if the cluster had none yet.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default", with = "crate::encoding::bytes")]
     pub key: Vec<u8>,
     /// The customer's addresses that another customer has too. Without an e-mail index, only a scan finds them.
@@ -48,7 +48,7 @@ pub struct EraseRequest {
     /// Confines `is_unlinked` to one client's rows.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,
-    /// What the erasure leaves to the operator.
+    /// Follow-up work left to the operator.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub manual_actions: Vec<ManualAction>,
     /// Set when a restore reapplies an erasure.
@@ -79,7 +79,7 @@ pub enum ManualAction {
 pub struct OriginalErasure {
     /// Its ID in the former cluster.
     pub id: ErasureId,
-    /// When it was made.
+    /// When it was originally requested.
     pub asked_at: TimeMs,
     /// The requester.
     pub by: String,
@@ -87,11 +87,11 @@ pub struct OriginalErasure {
     pub client: Option<ClientName>,
 }
 
-/// What an erasure does to one table.
+/// The effect of an erasure on one table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RowCounts {
     pub deleted: u64,
-    /// Rows that remain without the person.
+    /// Rows kept with the personal data removed.
     pub redacted: u64,
 }
 
@@ -112,29 +112,29 @@ impl ErasureMatch {
     }
 }
 
-/// The next rows that speak of a person. A node has found them; what becomes of each is decided when they are erased.
+/// A batch of rows that a node's scan matched to the subject. Each is deleted or redacted when the batch is applied.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "ErasePortion")]
 pub struct EraseBatch {
     pub erasure: ErasureId,
     /// The rows, at most [`crate::limits::ERASED_AT_ONCE`].
     pub found: Vec<ErasureMatch>,
-    /// The last row that was searched; `None` when all were.
+    /// The scan cursor; `None` once the scan is complete.
     pub next: Option<ErasureMatch>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ErasedCounts {
-    /// Records of calls, which stay without the person.
+    /// CDRs, which are redacted rather than deleted.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub calls: u64,
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub recordings: u64,
-    /// Messages in mailboxes.
+    /// Voicemail messages.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub messages: u64,
-    /// Events, entries of the audit trail and other rows that have named the person.
+    /// Events, audit entries and other rows that referred to the subject.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub others: u64,
 }
@@ -144,31 +144,31 @@ pub struct ErasureRow {
     pub id: ErasureId,
     pub tenant: TenantId,
     pub asked_at: TimeMs,
-    /// The name of that token.
+    /// The name of the requesting token.
     pub by: String,
-    /// By them the person is found in an older backup.
+    /// Identify the subject in an older backup.
     pub marks: Vec<Tombstone>,
-    /// The person, until no row speaks of anybody like that any more.
+    /// The subject's plaintext identifiers, kept until all matching rows are erased.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub person: Option<DataSubject>,
-    /// The customer's card with all that belongs to it is gone.
+    /// The customer record and its dependent rows have been deleted.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_card_gone: bool,
-    /// The last row that was searched; `None` before the first one, and in the end.
+    /// The scan cursor; `None` before the scan starts and after it ends.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub searched: Option<ErasureMatch>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub counts: ErasedCounts,
-    /// Recordings of the person that somebody has to keep.
+    /// The subject's recordings that are under legal hold.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub held: Vec<RecordingId>,
     /// When the last row was erased.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub gone_at: Option<TimeMs>,
-    /// The log index of that; 0 before. Nothing about the person is written behind it.
+    /// The log index at which the last row was erased, or 0 until then. No later entry contains the subject's data.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub index: u64,
-    /// When the last node had confirmed that its disk has nothing of the person any more.
+    /// When the last node confirmed that the data is purged from its disk.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub confirmed_at: Option<TimeMs>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -179,7 +179,7 @@ pub struct ErasureRow {
     /// Its ID before a restore reapplied it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub original_id: Option<ErasureId>,
-    /// What it left to the operator.
+    /// Follow-up work left to the operator.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub manual_actions: Vec<ManualAction>,
     /// The archive objects of its recordings that still exist. They delay its confirmation.

@@ -1,9 +1,8 @@
-//! All that the exchange knows about a customer, gathered for rules and formulas: what people have written, the
-//! records, the things that these name, the cases, the tasks of campaigns, and the contacts. A formula is worked out for
-//! [`CustomerFacts`] as they are; the file `source` says which names it can use.
+//! A customer's data, loaded for rules and formulas: the profile, records, linked records, cases, campaign tasks and
+//! contacts. Formulas are evaluated against [`CustomerFacts`]; the `source` module defines the names available to them.
 //!
-//! Reading is bounded: of a customer with more records of a kind, contacts, cases or tasks than [`limits::FACTS`], the
-//! newest count; of cases, those that are open count first.
+//! Reads are bounded: only the newest [`limits::FACTS`] records of each kind, contacts, cases and tasks are loaded.
+//! Open cases take precedence over closed ones.
 
 mod source;
 
@@ -23,27 +22,27 @@ use crate::ports::{RowsRead, Table};
 use crate::site::Site;
 use crate::time::TimeMs;
 
-/// The name under which formulas have the contacts of a customer, among the kinds of record.
+/// The pseudo record kind under which formulas see a customer's contacts.
 pub const CONTACT: &str = crate::ids::CONTACT_KIND;
 
-/// The same for the cases, of all kinds together.
+/// The pseudo record kind for cases of all types.
 pub const CASE: &str = "case";
 
-/// The same for the tasks of all campaigns.
+/// The pseudo record kind for the tasks of all campaigns.
 pub const TASK: &str = "task";
 
-/// Begins the name of the day of the newest record of a kind.
+/// The prefix of the derived fields that hold the date of a kind's newest record.
 const NEWEST: &str = "last_";
 
-/// The facts that somebody needs. Others are not read.
+/// Selects which facts to load.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RequiredFacts {
     pub kinds: BTreeSet<KindName>,
     pub contacts: bool,
     pub cases: bool,
-    /// The tasks of campaigns.
+    /// Campaign tasks.
     pub tasks: bool,
-    /// Records that the customer or a record names, such as the product of a purchase.
+    /// Linked records, such as the product of a purchase.
     pub links: bool,
 }
 
@@ -65,7 +64,7 @@ impl RequiredFacts {
             for field in uses.fields {
                 needs.links |= field.contains('.');
                 match newest_of(site, field) {
-                    // The customer's row says when the last contact was.
+                    // The time of the last contact is in the customer row.
                     Some(kind) if kind.as_str() == CONTACT => {}
                     Some(kind) if kind.as_str() == CASE => needs.cases = true,
                     Some(kind) if kind.as_str() == TASK => needs.tasks = true,
@@ -90,17 +89,17 @@ impl RequiredFacts {
 pub struct CustomerFacts<'s> {
     site: &'s Site,
     pub customer: Customer,
-    /// The contacts, newest first; none unless they were needed.
+    /// Newest first; empty unless required.
     pub contacts: Vec<Interaction>,
-    /// The cases, newest first; none unless they were needed.
+    /// Newest first; empty unless required.
     pub cases: Vec<Case>,
-    /// The tasks of campaigns, newest first; none unless they were needed.
+    /// Campaign tasks, newest first; empty unless required.
     pub tasks: Vec<Task>,
-    /// The main number as text.
+    /// The primary number, formatted.
     number: Option<String>,
     /// The customer's records by kind, oldest first.
     records: BTreeMap<KindName, Vec<Record>>,
-    /// Records that the customer or a record names, such as the product of a purchase.
+    /// Linked records, such as the product of a purchase.
     linked: BTreeMap<(KindName, RecordId), Record>,
 }
 
@@ -117,7 +116,7 @@ impl<'s> CustomerFacts<'s> {
             customer,
         };
         let (tenant, id) = (&site.tenant, &facts.customer.profile.id);
-        // Most customers of a large list have nothing yet: one look says so for all kinds.
+        // Most customers in a large list have no records, which a single scan establishes for all kinds.
         let has_some = needs.kinds.len() < 2 || {
             let all = keys::customer_records(tenant, id);
             let first = rows.scan(Table::RecordByCustomer, &all, None, 1);
@@ -176,8 +175,8 @@ impl<'s> CustomerFacts<'s> {
         }
     }
 
-    /// A value of the customer: of a field, or `id`, `name`, `tier`, `number`, `owner` or `client`. `None` if it is
-    /// not filled in, or has another form since the site was changed.
+    /// The value of a custom field, or of `id`, `name`, `tier`, `number`, `owner` or `client`. `None` if it is unset,
+    /// or no longer matches the field's configured type.
     pub fn field(&self, name: &str) -> Option<FieldValue<'_>> {
         let profile = &self.customer.profile;
         let text = match name {
@@ -194,24 +193,24 @@ impl<'s> CustomerFacts<'s> {
         text.filter(|text| !text.is_empty()).map(FieldValue::Text)
     }
 
-    /// The customer's records of a kind, oldest first: by the days on which they happened, and those of the same day
-    /// by when they were made. None unless the kind was needed.
+    /// The customer's records of a kind, ordered by event date and then by creation time. Empty unless the kind was
+    /// required.
     pub fn records(&self, kind: &KindName) -> &[Record] {
         self.records.get(kind).map_or(&[], Vec::as_slice)
     }
 
-    /// A value of a record, see [`Record::field`].
+    /// The value of a record's field; see [`Record::field`].
     pub fn value<'r>(&self, record: &'r Record, name: &str) -> Option<FieldValue<'r>> {
         record.field(self.site.kind(&record.content.kind)?, name)
     }
 
-    /// The record that a field of a record names, such as the product of a purchase.
+    /// The record that a record's field links to, such as the product of a purchase.
     pub fn linked(&self, record: &Record, name: &str) -> Option<&Record> {
         let kind = self.site.kind(&record.content.kind)?;
         self.linked.get(&record.link(kind, name)?)
     }
 
-    /// The record that a field of a case names, such as the product of a complaint.
+    /// The record that a case's field links to, such as the product of a complaint.
     pub fn linked_of_case(&self, case: &Case, name: &str) -> Option<&Record> {
         let spec = self.site.case_kind(&case.content.kind)?;
         let field = field::find_spec(&spec.fields, name)?;
@@ -219,7 +218,7 @@ impl<'s> CustomerFacts<'s> {
         self.linked.get(&keys.next()?)
     }
 
-    /// The record that a field of the customer names.
+    /// The record that a customer's field links to.
     pub fn linked_of_customer(&self, name: &str) -> Option<&Record> {
         let fields = field::find_spec(&self.site.records.customer_fields, name);
         let key = links(fields.map_or(&[], std::slice::from_ref), &self.customer.profile.fields);
@@ -227,8 +226,7 @@ impl<'s> CustomerFacts<'s> {
     }
 }
 
-/// The kind of which a field of customers is the day of the newest record. A field that the site declares is what
-/// people write there.
+/// The kind that a derived `last_<kind>` field refers to. A declared field of the same name takes precedence.
 fn newest_of(site: &Site, field: &str) -> Option<KindName> {
     let kind = KindName::from(field.strip_prefix(NEWEST)?);
     let is_kind = matches!(kind.as_str(), CONTACT | CASE | TASK) || site.kind(&kind).is_some();
@@ -240,7 +238,7 @@ fn fields_of<'s>(site: &'s Site, kind: &KindName) -> &'s [FieldSpec] {
     site.kind(kind).map_or(&[], |kind| kind.fields.as_slice())
 }
 
-/// The records that these texts name.
+/// The records that these field values link to.
 fn links<'t>(
     fields: &'t [FieldSpec],
     texts: &'t BTreeMap<String, String>,
@@ -254,7 +252,7 @@ fn links<'t>(
     })
 }
 
-/// When a record happened: the day in the first field of its kind that is a date, or else when it was made.
+/// A record's event date: the first date field of its kind, or else its creation time.
 fn happened(fields: &[FieldSpec], record: &Record) -> Date {
     let kind = &record.content.kind;
     let date = fields.iter().find(|field| is_event_date(kind, field));
@@ -263,7 +261,7 @@ fn happened(fields: &[FieldSpec], record: &Record) -> Date {
     date.unwrap_or(Date::Time(record.created_at))
 }
 
-/// The place of a record in time.
+/// A record's chronological sort key.
 fn place(site: &Site, record: &Record) -> (i32, TimeMs, RecordId) {
     let content = &record.content;
     let happened = happened(fields_of(site, &content.kind), record);

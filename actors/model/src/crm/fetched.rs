@@ -1,7 +1,6 @@
-//! Customers whom a company keeps in a system of its own: the question who calls, the answer, and the calls
-//! that are still to be written there.
+//! Customers in an external CRM: screen pop lookups, their responses, and pending call write-backs.
 //!
-//! The copy of such a customer here is a customer like any other, so that contacts and notes hang on it.
+//! A fetched customer is cached as an ordinary customer, so that contacts and notes can be attached to it.
 
 use std::collections::BTreeSet;
 
@@ -15,23 +14,23 @@ use crate::time::TimeMs;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Fetched")]
 pub struct FetchOrigin {
-    /// The company's own system.
+    /// The external CRM.
     pub from: CrmName,
-    /// When it was asked last, with success.
+    /// The time of the last successful lookup.
     pub at: TimeMs,
 }
 
-/// The question to a company's own system which customer a call is with. The owner of the call asks.
+/// A lookup of a call's customer in an external CRM, performed by the node that owns the call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "CallerCard")]
 pub struct ScreenPop {
     pub from: CrmName,
-    /// The number outside.
+    /// The external party's number.
     pub number: E164,
-    /// The answer is awaited. False if the copy here is new enough, or a person has said who it is.
+    /// A response is awaited. False if the cached customer is fresh enough, or a user has identified the caller.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_wanted: bool,
-    /// Until then no agent is offered the call, so that tier and owner count from the first ring.
+    /// Offers to agents are held until this time, so that the tier and owner apply from the first ring.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub until: Option<TimeMs>,
 }
@@ -40,8 +39,7 @@ pub struct ScreenPop {
 #[serde(rename = "Card")]
 pub struct ExternalContact {
     pub profile: Profile,
-    /// Everything that the system tells of a customer, by the names that columns of a table have. Other things
-    /// stay as they are here.
+    /// The columns that the CRM provides, named as in an import. Other fields keep their local values.
     pub columns: BTreeSet<String>,
 }
 
@@ -49,20 +47,20 @@ pub struct ExternalContact {
 #[serde(rename = "CardAnswer")]
 pub struct ScreenPopResponse {
     pub crm: CrmName,
-    /// The number that it was asked about.
+    /// The number that was looked up.
     pub number: E164,
     pub call: CallId,
-    /// The customer; `None` if the system knows none, or did not answer.
+    /// `None` if the CRM has no match or did not respond.
     pub card: Option<ExternalContact>,
 }
 
-/// A call that is still to be written to a company's own system. Its record says the rest.
+/// A call awaiting write-back to an external CRM. The details come from its CDR.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Owed")]
 pub struct WriteBack {
     pub call: CallId,
-    /// A hash of the party outside: its calls are written in their order.
+    /// A hash of the external party, whose calls are written in order.
     pub party: u64,
-    /// Since when it can be written.
+    /// When it became ready for write-back.
     pub since: TimeMs,
 }

@@ -1,7 +1,7 @@
-//! Fields of customers and records: what a company wants to know, and the form in which each value is kept.
+//! Custom fields of customers and records, and the canonical format of their values.
 //!
-//! People write numbers and dates in many ways. These are turned into one form before a command is proposed, so
-//! that all nodes compare the same. Nothing here knows countries.
+//! Numbers and dates are normalised before a command is proposed, so that all nodes compare them identically. Nothing
+//! here is locale-aware.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -19,23 +19,23 @@ pub enum FieldType {
     Text,
     /// A decimal number, see [`Decimal`].
     Number,
-    /// An amount in the money of the tenant, kept like a number.
+    /// An amount in the tenant's currency, stored like a number.
     Money,
-    /// A day such as `2026-11-22`.
+    /// A date such as `2026-11-22`.
     Date,
     /// `yes` or `no`.
     Yes,
-    /// One of these words.
+    /// One of these values.
     Choice(Vec<String>),
     /// A telephone number with its country code.
     Phone,
     Email,
-    /// The id of a record of this kind. It need not be there yet.
+    /// The id of a record of this kind, which need not exist yet.
     Link(KindName),
 }
 
 impl FieldType {
-    /// The word in the site file.
+    /// The type's name in the site file.
     pub fn as_str(&self) -> &'static str {
         match self {
             Self::Text => "text",
@@ -50,7 +50,7 @@ impl FieldType {
         }
     }
 
-    /// The values that it takes, in words that follow "is not".
+    /// Describes the accepted values, for use after "is not" in an error message.
     pub fn expected_format(&self) -> String {
         let words = match self {
             Self::Text => "a text",
@@ -66,15 +66,14 @@ impl FieldType {
         words.to_owned()
     }
 
-    /// The value that a kept text stands for. `None` if it is empty or has another form, as after a change of
-    /// the site.
+    /// Parses a stored value. `None` if it is empty or malformed, for example after the field's type has changed.
     pub fn parse<'t>(&self, text: &'t str) -> Option<FieldValue<'t>> {
         let is_word = match self {
             _ if text.is_empty() => false,
             Self::Number | Self::Money => return Decimal::parse(text).map(FieldValue::Number),
             Self::Date => {
                 let date = text.parse::<Date>().ok();
-                // Other ways to write the same day are not kept.
+                // Only the canonical format is accepted.
                 let date = date.filter(|date| date.to_string() == text);
                 return date.map(FieldValue::Date);
             }
@@ -91,7 +90,7 @@ impl FieldType {
     }
 }
 
-/// True for an e-mail address as it is kept: without a name, and its domain in small letters.
+/// True for an e-mail address in canonical form: no display name, and a lower-case domain.
 pub fn is_email(text: &str) -> bool {
     let is_strange = |letter: char| letter.is_whitespace() || letter.is_control();
     text.split_once('@').is_some_and(|(user, domain)| {
@@ -106,7 +105,7 @@ pub fn is_email(text: &str) -> bool {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FieldValue<'t> {
-    /// A text: also one of several words, a telephone number, an e-mail address or the id of a record.
+    /// Text, a choice, a phone number, an e-mail address or a record id.
     Text(&'t str),
     /// A number, or an amount of money.
     Number(Decimal),
@@ -114,18 +113,17 @@ pub enum FieldValue<'t> {
     Yes(bool),
 }
 
-/// A decimal number with up to twelve digits before the point and six behind it. It is a whole number of
-/// millionths, so that all nodes compute the same.
+/// A fixed-point number with up to twelve integer and six fractional digits. It is stored in millionths, so that
+/// arithmetic is deterministic across nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Decimal(i64);
 
 impl Decimal {
-    /// Millionths of one.
+    /// One, in millionths.
     const ONE: u64 = 1_000_000;
-    /// Millionths of the first number that has too many digits.
+    /// The exclusive upper bound, in millionths.
     const LIMIT: i64 = 1_000_000_000_000_000_000;
     const WHOLE_DIGITS: usize = 12;
-    /// Digits behind the point.
     const REST_DIGITS: usize = 6;
 
     pub fn from_millionths(millionths: i64) -> Self {
@@ -136,7 +134,7 @@ impl Decimal {
         self.0
     }
 
-    /// The number in a kept text; `None` if it is written in another way.
+    /// Parses a stored value; `None` unless it is in canonical form.
     pub fn parse(text: &str) -> Option<Self> {
         let (is_negative, digits) = match text.strip_prefix('-') {
             Some(digits) => (true, digits),
@@ -146,7 +144,7 @@ impl Decimal {
         Self::from_digits(is_negative, whole, rest).filter(|number| number.to_string() == text)
     }
 
-    /// The number with these digits before and behind the point. Digits behind the sixth are rounded.
+    /// Builds a number from its integer and fractional digits, rounded to six decimal places.
     pub fn from_digits(is_negative: bool, whole: &str, rest: &str) -> Option<Self> {
         let are_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
         let whole = whole.trim_start_matches('0');
@@ -157,7 +155,7 @@ impl Decimal {
         let rounds_up = cut.bytes().next().is_some_and(|digit| digit >= b'5');
         let digits = format!("{whole}{kept:0<6}");
         let millionths = digits.parse::<i64>().ok()? + i64::from(rounds_up);
-        // The last digit may have been rounded up to a thirteenth before the point.
+        // Rounding may have carried into a thirteenth integer digit.
         let fits = millionths < Self::LIMIT;
         fits.then_some(Self(if is_negative { -millionths } else { millionths }))
     }
@@ -174,14 +172,14 @@ impl fmt::Display for Decimal {
         let digits = format!("{rest:06}");
         match digits.trim_end_matches('0') {
             "" => Ok(()),
-            // Where a comma stands before the fraction, people read `1.234` as 1234.
+            // Locales with a decimal comma would read `1.234` as 1234.
             digits if digits.len() == 3 && (1..1_000).contains(&whole) => write!(out, ".{digits}0"),
             digits => write!(out, ".{digits}"),
         }
     }
 }
 
-/// A field of customers, or of a kind of record.
+/// A custom field of customers or of a record kind.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FieldSpec {
     /// Its name in rows, files and formulas.
@@ -189,14 +187,13 @@ pub struct FieldSpec {
     pub title: String,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub form: FieldType,
-    /// True if a customer is not of full use before it is filled in.
+    /// A key field: the customer's profile is incomplete without it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub key: bool,
-    /// The question that agents read when it is missing; may be empty.
+    /// The question that agents ask when the value is missing; may be empty.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub ask: String,
-    /// For so many days it counts that somebody has confirmed the value of a key field; 0 = for ever, `None` = nobody has
-    /// to confirm it.
+    /// How many days a confirmation of a key field stays valid; 0 for no expiry, `None` if no confirmation is required.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub confirm_days: Option<u32>,
 }
@@ -211,7 +208,7 @@ pub fn find_spec<'f>(fields: &'f [FieldSpec], name: &str) -> Option<&'f FieldSpe
     fields.iter().find(|field| field.name == name)
 }
 
-/// The value of a field among these texts. A field that the site does not declare is a text.
+/// Parses the named field of `values`. An undeclared field is treated as text.
 pub fn parse_value<'t>(
     fields: &[FieldSpec],
     texts: &'t BTreeMap<String, String>,
@@ -224,8 +221,8 @@ pub fn parse_value<'t>(
     }
 }
 
-/// Checks the form of the texts that are not as `before`. Others stay, even if the site has given their field
-/// another form since.
+/// Validates the values that differ from `before`. Unchanged values are accepted even if their field's type has since
+/// changed.
 pub fn check_values(
     fields: &[FieldSpec],
     before: Option<&BTreeMap<String, String>>,

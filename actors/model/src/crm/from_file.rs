@@ -1,34 +1,32 @@
-//! Files of customers and records that somebody imports again and again. A file changes what it says anew, and leaves
-//! alone what people have written since.
+//! Merges repeatedly imported files into customers and records. An import applies only the values that changed in the
+//! file, and preserves user edits to the rest.
 //!
-//! For that, a hash of each text that came from a file is kept with the customer or record. If the next file has the
-//! same text there, it says nothing new.
+//! To detect changes, the hash of each imported value is stored with the customer or record.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Customer, Profile, Record, RecordContent};
 use crate::keys::hash_u64;
 
-/// Begins the names of columns among the hashes of a customer, which has those of periodic copies as well.
+/// Distinguishes column hashes from a customer's CRM sync hashes, which share the same map.
 const COLUMN: &str = "=";
 
-/// Texts by the names of their columns.
 type Texts = BTreeMap<String, String>;
 
-/// Hashes of the texts that came from a file last, by the names of their columns.
+/// Hashes of the values last imported from a file, by column name.
 pub type ColumnHashes = BTreeMap<String, u64>;
 
-/// The columns of a file, and how it treats what people have written.
+/// A file's columns, and its policy towards user edits.
 #[derive(Clone, Copy, Debug)]
 pub struct FileColumns<'c> {
-    /// Their names, as customers and records have them. Without any, each row replaces all of its customer or record.
+    /// The column names, as field names. If empty, each row replaces the whole customer or record.
     pub names: &'c BTreeSet<String>,
-    /// True if the file counts in all its columns, also where it is empty or says nothing new.
+    /// The file overrides all its columns, even where a value is empty or unchanged.
     pub overwrites: bool,
 }
 
 impl FileColumns<'_> {
-    /// The profile of a customer once this row is taken, and the hashes for the next file.
+    /// Returns the merged profile, and the hashes to store for the next import.
     pub fn merge_customer(self, known: Option<&Customer>, mut row: Profile) -> (Profile, ColumnHashes) {
         let said = texts(row.built_in_fields(), &row.fields);
         let Some(known) = known else {
@@ -43,7 +41,7 @@ impl FileColumns<'_> {
         (row.overlay(&known.profile, &counting), hashes)
     }
 
-    /// The same for a record.
+    /// Like [`Self::merge_customer`], for a record.
     pub fn merge_record(self, known: Option<&Record>, mut row: RecordContent) -> (RecordContent, ColumnHashes) {
         let said = texts(row.built_in_fields(), &row.fields);
         let Some(known) = known else {
@@ -58,7 +56,7 @@ impl FileColumns<'_> {
         (row.overlay(&known.content, &counting), hashes)
     }
 
-    /// The columns in which the file counts before what is known `now`. `hashes` become those of its own texts.
+    /// The columns in which `incoming` overrides `current`. Updates `hashes` to the incoming values.
     fn counting(self, said: &Texts, now: &Texts, hashes: &mut ColumnHashes) -> BTreeSet<String> {
         let mut counting = BTreeSet::new();
         for name in self.names.iter().filter(|name| name.as_str() != "id") {
@@ -67,7 +65,7 @@ impl FileColumns<'_> {
             let new = (!text.is_empty()).then(|| hash(text));
             let counts = match new {
                 Some(new) => last != Some(new),
-                // A text that came from a file goes with it. One that people have filled in stays.
+                // An imported value is cleared when the file drops it; a value entered by a user is kept.
                 None => last.is_some_and(|last| last == hash(text_of(now, name))),
             };
             if counts || self.overwrites {

@@ -1,7 +1,7 @@
-//! The history of customers, records and cases: each change keeps the version before it, with the writer and the time.
+//! Version history of customers, records and cases. Each change stores the previous version with its author and time.
 //!
-//! The row of a thing has its present version, and its writer. So making something costs no row here. Versions
-//! are bounded by their number ([`limits::VERSIONS_KEPT`]) and by their age, like call records.
+//! The current version lives in the entity's own row, so creating an entity writes no history row. History is bounded
+//! by count ([`limits::VERSIONS_KEPT`]) and, like CDRs, by age.
 
 use std::collections::BTreeMap;
 
@@ -21,18 +21,18 @@ use crate::time::TimeMs;
 pub enum WrittenBy {
     #[default]
     Exchange,
-    /// A person or program, by the name of the access token.
+    /// A user or API client, by access token name.
     Token(String),
-    /// An import or a periodic copy, by its id.
+    /// An import or CRM sync, by id.
     Import(String),
-    /// A company's own system that was asked who calls.
+    /// An external CRM, through a screen pop lookup.
     Crm(CrmName),
     /// A case action, by its name.
     Action(String),
 }
 
 impl WrittenBy {
-    /// The writer in words; `None` for the exchange itself.
+    /// A label for the author; `None` for the system.
     pub fn label(&self) -> Option<String> {
         match self {
             Self::Exchange => None,
@@ -60,7 +60,7 @@ pub enum VersionContent {
 }
 
 impl VersionContent {
-    /// All that it says, as texts by name. Things that are not filled in are left out.
+    /// All non-empty field values, by name.
     pub fn field_texts(&self) -> BTreeMap<String, String> {
         let (own, fields) = match self {
             Self::Customer(profile) => (profile.built_in_fields(), &profile.fields),
@@ -73,14 +73,14 @@ impl VersionContent {
     }
 }
 
-/// A version of a customer, record or case. Former ones are rows; the present one is made from the row of the thing
-/// itself.
+/// A version of a customer, record or case. Previous versions are stored as rows; the current one is built from the
+/// entity's own row.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Version {
     /// Its number, from 1.
     pub number: u64,
     pub from: TimeMs,
-    /// When another one took its place; `None` for the present one.
+    /// When it was superseded; `None` for the current version.
     pub until: Option<TimeMs>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub by: WrittenBy,
@@ -123,8 +123,7 @@ impl From<&Case> for Version {
     }
 }
 
-/// The versions of a thing that are kept, newest first: the present one, and those before it. None if there is
-/// no such thing.
+/// An entity's current and retained previous versions, newest first. Empty if the entity does not exist.
 pub fn versions(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, of: &HistorySubject) -> Vec<Version> {
     let present = match of {
         HistorySubject::Customer(id) => {
@@ -147,16 +146,15 @@ pub fn versions(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, of: &History
     std::iter::once(present).chain(former).collect()
 }
 
-/// The versions before the present one that are kept, newest first. A customer who was merged into another one has
-/// them as well.
+/// The retained previous versions, newest first. They also exist for a customer who was merged into another.
 pub fn former_versions(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, of: &HistorySubject) -> Vec<Version> {
     let most = usize::try_from(limits::VERSIONS_KEPT).unwrap_or(usize::MAX);
     let page = rows.scan(Table::History, &keys::history(tenant, of), None, most);
     page.iter().filter_map(|(_, row)| decode_row(row)).collect()
 }
 
-/// The version that held at a time, of those that are kept, newest first. `None` if the thing was not there yet,
-/// or the version is not kept any more.
+/// The version in effect at a time, given `versions` newest first. `None` if the entity did not exist yet, or that
+/// version has expired.
 pub fn as_of(versions: &[Version], at: TimeMs) -> Option<&Version> {
     versions.iter().find(|version| version.from <= at)
 }

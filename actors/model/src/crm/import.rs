@@ -1,5 +1,5 @@
-//! The progress of an import of customers, kept as a row so that the import can go on after a
-//! restart, from another node or with another command.
+//! The progress of a customer import. It is stored as a row, so that the import can resume after a restart, on another
+//! node or from another command.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,13 +13,13 @@ use crate::time::TimeMs;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImportRow {
     pub tenant: TenantId,
-    /// Chosen by the program that imports; the same file has the same id.
+    /// Chosen by the importing client; the same file has the same id.
     pub id: String,
     /// Rows processed: the offset at which the next batch begins.
     pub next: u64,
     pub created: u64,
     pub updated: u64,
-    /// Customers who were like this already.
+    /// Customers that were already up to date.
     pub unchanged: u64,
     pub rejected: u64,
     pub began_at: TimeMs,
@@ -27,13 +27,13 @@ pub struct ImportRow {
     pub updated_at: TimeMs,
     /// When the last row was processed.
     pub ended_at: Option<TimeMs>,
-    /// The state of the source that a periodic copy has taken last, in the source's own words.
+    /// An opaque marker of the source's state at the last completed CRM sync.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub mark: String,
-    /// How often a periodic copy has come to nothing since it was last complete.
+    /// Consecutive CRM sync failures since the last completed run.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub failures: u32,
-    /// Why it came to nothing last.
+    /// The last failure's reason.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub failure: String,
     /// The run that journals its changes, once it has made any.
@@ -46,8 +46,7 @@ impl ImportRow {
         Self { tenant, id, began_at: now, updated_at: now, ..Self::default() }
     }
 
-    /// The same import, begun anew. A periodic copy keeps the state of the source that it has taken
-    /// completely, until the next is complete.
+    /// Restarts the import. A CRM sync keeps the source version of its last completed run until the next one completes.
     #[must_use]
     pub fn restarted(self, now: TimeMs) -> Self {
         // One undo then covers both attempts.
@@ -62,15 +61,14 @@ impl ImportRow {
     }
 }
 
-/// When the last table that somebody has sent was taken completely, if it has changed anything. Periodic copies do not
-/// count, since they come all day long.
+/// When the last manual import that changed anything completed. CRM syncs are ignored, since they run all day.
 pub fn last_import(rows: &(impl RowsRead + ?Sized), tenant: &TenantId) -> Option<TimeMs> {
     let imports = read_imports(rows, tenant);
     let own = imports.filter(|one| !CopyName::is_import_id(&one.id) && one.created + one.updated > 0);
     own.filter_map(|one| one.ended_at).max()
 }
 
-/// True while rows of a table come: the last ones were taken less than `recent_ms` ago, and more follow.
+/// True while an unfinished import has committed a batch within the last `recent_ms`.
 pub fn is_importing(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, (now, recent_ms): (TimeMs, u64)) -> bool {
     read_imports(rows, tenant).any(|one| one.ended_at.is_none() && now.since(one.updated_at) < recent_ms)
 }

@@ -1,4 +1,4 @@
-//! One contact of a customer, in any channel, on the customer's timeline.
+//! An entry on a customer's timeline: one contact, on any channel.
 
 use std::collections::BTreeMap;
 
@@ -19,11 +19,11 @@ use crate::time::TimeMs;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Channel {
     Call,
-    /// The customer has left a message in a mailbox, and talked with nobody.
+    /// The customer left a voicemail without reaching an agent.
     Message,
-    /// The customer had wanted to be called back.
+    /// A callback that the customer requested.
     Callback,
-    /// An agent has called for a campaign.
+    /// An outbound campaign call.
     Campaign,
     /// A conversation.
     Digital(Medium),
@@ -31,7 +31,7 @@ pub enum Channel {
 }
 
 impl Channel {
-    /// The channels other than conversations, in the order documents list them.
+    /// The non-digital channels, in documentation order.
     pub const ALL: [Self; 5] = [Self::Call, Self::Message, Self::Callback, Self::Campaign, Self::Visit];
 
     pub fn as_str(self) -> &'static str {
@@ -47,7 +47,7 @@ impl Channel {
 }
 
 named_enum! {
-    /// The party that began a contact.
+    /// The party that initiated a contact.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     pub enum Direction {
         /// The customer.
@@ -65,9 +65,8 @@ pub struct Interaction {
     /// When it began.
     pub at: TimeMs,
     pub channel: Channel,
-    /// The party that began it.
     pub direction: Direction,
-    /// The call; `None` for a conversation, a visit or a contact from a file.
+    /// `None` for a conversation, an on-site visit or an imported contact.
     pub call: Option<CallId>,
     pub queue: Option<QueueName>,
     pub agent: Option<AgentId>,
@@ -75,7 +74,7 @@ pub struct Interaction {
     pub disposition: Disposition,
     pub wait_ms: u64,
     pub talk_ms: u64,
-    /// The customer's answers after the talk, by the names that the flow gives them.
+    /// The answers to the post-call survey, by the names that the flow gives them.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub survey: BTreeMap<String, String>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -83,13 +82,13 @@ pub struct Interaction {
     /// The notes of all agents, as one text; may be empty.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub note: String,
-    /// The customer's answer to the offer on the card.
+    /// The customer's response to the offer in the screen pop.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub offer: Option<OfferResult>,
-    /// The ways of the talk through scripts, as one text; may be empty.
+    /// The paths taken through agent scripts, joined into one string; may be empty.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub guides: String,
-    /// The message that the customer has left in a mailbox during the call. It may be deleted by now.
+    /// The voicemail left during the call. It may have been deleted since.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub message: Option<RecordingId>,
     /// The campaign for which the customer was called.
@@ -98,9 +97,8 @@ pub struct Interaction {
 }
 
 impl Interaction {
-    /// The contact that belongs to a call's record; `None` if the call was with no known customer, or if the customer
-    /// was not called because nobody picked up at the phone that was to call. A message that was left in the call is
-    /// added with [`Interaction::set_voicemail`].
+    /// Builds the timeline entry of a CDR. `None` if the customer is unknown, or was never dialled because the
+    /// originating phone did not answer. A voicemail is added with [`Interaction::set_voicemail`].
     pub fn from_cdr(id: InteractionId, cdr: &CdrRow) -> Option<Self> {
         let customer = cdr.customer.clone().filter(|_| !cdr.is_unanswered_originate())?;
         let survey = cdr.survey.as_ref().map(|survey| survey.answers.clone());
@@ -133,7 +131,7 @@ impl Interaction {
         Some(contact)
     }
 
-    /// The customer has left this message in the call.
+    /// Attaches the voicemail that the customer left during the call.
     pub fn set_voicemail(&mut self, message: RecordingId) {
         self.message = Some(message);
         if self.agent.is_none() && self.channel == Channel::Call {
@@ -141,7 +139,7 @@ impl Interaction {
         }
     }
 
-    /// Takes up what agents have written about the call.
+    /// Copies the agents' wrap-up data.
     pub fn apply_summary(&mut self, summary: &WrapUpSummary) {
         self.outcome = summary.outcome().map(str::to_owned);
         self.note = summary.joined_notes();
@@ -159,9 +157,9 @@ pub struct OnSiteVisit {
     pub at: TimeMs,
     /// How long it took; 0 if unknown.
     pub duration_ms: u64,
-    /// `In` if the customer came, `Out` if the company did.
+    /// `In` if the customer visited the company, `Out` for the reverse.
     pub direction: Direction,
-    /// Who met the customer; need not be an agent of the site.
+    /// The employee who met the customer; need not be an agent of the site.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub agent: Option<AgentId>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -170,25 +168,26 @@ pub struct OnSiteVisit {
     pub note: String,
 }
 
-/// A contact from a file: it took place in another system. It has no call record, so no figure counts it.
+/// A contact imported from another system. It has no CDR, so it is not counted in the statistics.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PastContact {
-    /// The contact, with the id that [`PastContact::id`] gives.
+    /// The contact, with its id from [`Self::id`].
     pub contact: Interaction,
-    /// The time that an earlier file gave this contact, if it was another one.
+    /// The contact's time in an earlier import, if it has changed.
     pub moved_from: Option<TimeMs>,
 }
 
 impl PastContact {
-    /// This bit is set in the ids of visits and of contacts from files. No log gets so long that a minted id has it.
+    /// Set in the ids of on-site visits and imported contacts. The log never grows long enough for a minted id to have
+    /// it.
     pub const FROM_FILE: u64 = 1 << 63;
 
-    /// The id of the contact that has this id in the company's own system. The next file leads to the same one.
+    /// Derives the id from the contact's external id, so that a re-import updates the same contact.
     pub fn id(own: &str) -> InteractionId {
         InteractionId(hash_u64(own.as_bytes()) | Self::FROM_FILE)
     }
 
-    /// Checks the lengths of its texts, and that it cannot replace the contact of a call.
+    /// Checks the size limits, and that it cannot overwrite a call's timeline entry.
     pub fn check(&self) -> Result<(), String> {
         let contact = &self.contact;
         if contact.call.is_some() || contact.id.0 & Self::FROM_FILE == 0 {

@@ -19,34 +19,34 @@ use crate::time::TimeMs;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImportRun {
     pub id: ImportRunId,
-    /// The id that the importing program chose.
+    /// The id chosen by the importing client.
     pub import: String,
-    /// The name of the token.
+    /// The name of the importing token.
     pub by: String,
     /// The time of its first change.
     pub began_at: TimeMs,
-    /// Its journal entries are numbered from 0 to below this.
+    /// The number of journal entries, which are numbered from 0.
     pub entries: u64,
     pub changed: ImportCounts,
-    /// Set once somebody has asked to undo it.
+    /// Set once an undo has been requested.
     pub undo: Option<UndoProgress>,
-    /// Its journal is being deleted for its age.
+    /// Its journal has expired and is being deleted.
     pub is_expired: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImportCounts {
-    /// Customers, records or contacts that it created.
+    /// Customers, records or contacts created.
     pub created: u64,
-    /// Those that it overwrote.
+    /// Customers, records or contacts overwritten.
     pub updated: u64,
-    /// DNC entries that it added.
+    /// DNC entries added.
     pub dnc: u64,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UndoProgress {
-    /// Entries that are left. The newest go first, because a file may change one row twice.
+    /// Entries still to undo. They are undone newest first, because a file may change the same row twice.
     pub remaining: u64,
     /// The changes that were reverted. Their entries are deleted.
     pub reverted: ImportCounts,
@@ -56,7 +56,7 @@ pub struct UndoProgress {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JournalEntry {
     pub change: ImportedChange,
-    /// Why an undo does not revert it.
+    /// Why the undo skipped it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub spared: Option<UndoSkipReason>,
 }
@@ -80,7 +80,7 @@ pub struct ImportedVersion {
     pub replaced: Option<ReplacedVersion>,
 }
 
-/// An overwritten version, with what the history lacks.
+/// A reference to an overwritten version, plus the state that the history does not store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplacedVersion {
     /// Its number in the history.
@@ -105,7 +105,7 @@ pub struct ImportedContact {
 }
 
 named_enum! {
-    /// Why an undo leaves a row as it is.
+    /// Why an undo skips a row.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     #[serde(rename = "SpareReason")]
     pub enum UndoSkipReason {
@@ -115,13 +115,13 @@ named_enum! {
         InUse = "in_use",
         /// The customer was merged with another.
         Merged = "merged",
-        /// The row, or the customer to whom it would return, was deleted.
+        /// The row, or the customer that it would be restored to, was deleted.
         Deleted = "deleted",
         /// The history no longer has the overwritten version.
         HistoryExpired = "history_expired",
         /// The overwritten version concerns an erased person.
         Erased = "erased",
-        /// Somebody else has also put the number on the DNC list.
+        /// Another source has also added the number to the DNC list.
         Confirmed = "confirmed",
     }
 }
@@ -200,7 +200,8 @@ impl ImportedChange {
     }
 }
 
-/// A hash by which an undo detects later edits. The time tells a row from one that was deleted and created again.
+/// A hash by which an undo detects later edits. Including the time distinguishes a row from one that was deleted and
+/// recreated.
 pub fn digest<T: Serialize>(content: &T, at: TimeMs) -> u64 {
     hash_u64(&append(encode(content), at.0.to_be_bytes()))
 }

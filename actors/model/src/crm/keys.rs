@@ -1,5 +1,5 @@
-//! Keys of customers and of the rows that belong to them. Names end with a zero byte, which no name
-//! contains, so that no key is the beginning of another tenant's or customer's.
+//! Keys of customers and their dependent rows. Names are NUL-terminated and cannot contain NUL, so that no key is a
+//! prefix of another tenant's or customer's.
 
 use super::history::HistorySubject;
 use crate::ids::{CrmName, CustomerId, ErasureId, ImportRunId, InteractionId, KindName, RecordId, TenantId};
@@ -8,7 +8,7 @@ use crate::limits;
 use crate::number::E164;
 use crate::time::TimeMs;
 
-/// Beginning of the keys of a tenant's customers.
+/// Prefix of a tenant's customers.
 pub fn customers(tenant: &TenantId) -> Vec<u8> {
     terminated(&[tenant.as_str()])
 }
@@ -17,7 +17,7 @@ pub fn customer(tenant: &TenantId, id: &CustomerId) -> Vec<u8> {
     append(customers(tenant), id.as_str())
 }
 
-/// Beginning of the index rows of a number.
+/// Prefix of a number's index rows.
 pub fn number(tenant: &TenantId, number: E164) -> Vec<u8> {
     append(terminated(&[tenant.as_str()]), number.to_be_bytes())
 }
@@ -26,11 +26,11 @@ pub fn by_number(tenant: &TenantId, e164: E164, id: &CustomerId) -> Vec<u8> {
     append(number(tenant, e164), id.as_str())
 }
 
-/// Beginning of the index rows of names that begin like this.
+/// Prefix of the index rows of all names that start with `prefix`.
 pub fn name(tenant: &TenantId, beginning: &str) -> Vec<u8> {
     let mut key = terminated(&[tenant.as_str()]);
-    // Letters beyond ASCII stay as written: what is large and small among them differs
-    // between versions of Unicode, and every node must write the same key.
+    // Only ASCII is lower-cased: other case mappings differ between Unicode versions, and all nodes must write the same
+    // key.
     key.extend(beginning.bytes().map(|byte| byte.to_ascii_lowercase()));
     key
 }
@@ -42,15 +42,15 @@ pub fn by_name(tenant: &TenantId, of: &str, id: &CustomerId) -> Vec<u8> {
     key
 }
 
-/// Index rows of the name of a customer: one for the whole name, and one for each place from which on people
-/// look for it. At most [`limits::CUSTOMER_NAME_STARTS`].
+/// The index keys of a customer's name: the full name and each searchable suffix, at most
+/// [`limits::CUSTOMER_NAME_STARTS`].
 pub fn by_names(tenant: &TenantId, of: &str, id: &CustomerId) -> Vec<Vec<u8>> {
     let starts = starts(of).take(limits::CUSTOMER_NAME_STARTS);
     starts.map(|rest| by_name(tenant, rest, id)).collect()
 }
 
-/// A name from its beginning, from each further word, and from each Chinese or Japanese character: these are
-/// written without blanks. Only fixed characters are compared, so that every node finds the same.
+/// The full name, and its suffixes from each later word and from each Chinese or Japanese character, since those
+/// scripts use no spaces. The character ranges are hard-coded, so that all nodes agree.
 fn starts(name: &str) -> impl Iterator<Item = &str> {
     let is_gap = |letter: char| {
         let is_sign = letter.is_ascii() && !letter.is_ascii_alphanumeric();
@@ -70,13 +70,13 @@ fn starts(name: &str) -> impl Iterator<Item = &str> {
     std::iter::once(name).chain(rest)
 }
 
-/// The customer an index row ends with, given the bytes before the id.
+/// The customer id that follows the first `prefix_len` bytes of an index key.
 pub fn id_after(key: &[u8], before: usize) -> Option<CustomerId> {
     let id = key.get(before..)?;
     std::str::from_utf8(id).ok().map(CustomerId::from)
 }
 
-/// The customer an index row of a name ends with.
+/// The customer id at the end of a name index key.
 pub fn id_of_name(key: &[u8]) -> Option<CustomerId> {
     let zero = key.iter().rposition(|byte| *byte == 0)?;
     id_after(key, zero + 1)
@@ -86,17 +86,17 @@ pub fn timeline(tenant: &TenantId, customer: &CustomerId) -> Vec<u8> {
     terminated(&[tenant.as_str(), customer.as_str()])
 }
 
-/// Key of a contact. Time counts down in it, so the newest comes first.
+/// Key of a timeline entry. The time is inverted, so that the newest sorts first.
 pub fn interaction(tenant: &TenantId, customer: &CustomerId, at: TimeMs, id: InteractionId) -> Vec<u8> {
     append(contacts_at(tenant, customer, at), (!id.0).to_be_bytes())
 }
 
-/// Beginning of the keys of a customer's contacts that began at this time.
+/// Prefix of a customer's contacts that started at this time.
 pub fn contacts_at(tenant: &TenantId, customer: &CustomerId, at: TimeMs) -> Vec<u8> {
     append(timeline(tenant, customer), (!at.0).to_be_bytes())
 }
 
-/// Beginning of the keys of a tenant's imports.
+/// Prefix of a tenant's imports.
 pub fn imports(tenant: &TenantId) -> Vec<u8> {
     tagged_key(tenant, b'i', "")
 }
@@ -123,7 +123,7 @@ pub fn journal_entry(tenant: &TenantId, id: ImportRunId, seq: u64) -> Vec<u8> {
     [journal(tenant, id).as_slice(), &seq.to_be_bytes()].concat()
 }
 
-/// Beginning of the refused lines of an import.
+/// Prefix of an import's rejected lines.
 pub fn rejects(tenant: &TenantId, import: &str) -> Vec<u8> {
     index_prefix(tenant, b'r', import)
 }
@@ -132,12 +132,12 @@ pub fn reject(tenant: &TenantId, import: &str, line: u64) -> Vec<u8> {
     append(rejects(tenant, import), line.to_be_bytes())
 }
 
-/// Beginning of the keys of the calls that are still to be written to a company's own system.
+/// Prefix of an external CRM's write-back outbox.
 pub fn write_backs(tenant: &TenantId, crm: &CrmName) -> Vec<u8> {
     terminated(&[tenant.as_str(), crm.as_str()])
 }
 
-/// Key of such a call. The number rises with the log, so the oldest comes first.
+/// Key of a write-back outbox entry. The sequence number increases with the log, so the oldest sorts first.
 pub fn write_back(tenant: &TenantId, crm: &CrmName, number: u64) -> Vec<u8> {
     append(write_backs(tenant, crm), number.to_be_bytes())
 }
@@ -150,17 +150,17 @@ pub fn parse_write_back(key: &[u8]) -> Option<(TenantId, CrmName, u64)> {
     Some((TenantId::from(tenant), CrmName::from(crm), number))
 }
 
-/// Beginning of the keys of a tenant's erasures that all nodes have confirmed.
+/// Prefix of a tenant's erasures that all nodes have confirmed.
 pub fn completed_erasures(tenant: &TenantId) -> Vec<u8> {
     terminated(&[tenant.as_str()])
 }
 
-/// Key of such an erasure. The id rises with the log, so the oldest comes first.
+/// Key of a completed erasure. The id increases with the log, so the oldest sorts first.
 pub fn completed_erasure(tenant: &TenantId, id: ErasureId) -> Vec<u8> {
     append(completed_erasures(tenant), id.0.to_be_bytes())
 }
 
-/// Beginning of the keys of a kind's records.
+/// Prefix of the records of a kind.
 pub fn records(tenant: &TenantId, kind: &KindName) -> Vec<u8> {
     terminated(&[tenant.as_str(), kind.as_str()])
 }
@@ -169,17 +169,17 @@ pub fn record(tenant: &TenantId, kind: &KindName, id: &RecordId) -> Vec<u8> {
     append(records(tenant, kind), id.as_str())
 }
 
-/// Beginning of the index rows of a customer's records.
+/// Prefix of the index rows of a customer's records.
 pub fn customer_records(tenant: &TenantId, customer: &CustomerId) -> Vec<u8> {
     terminated(&[tenant.as_str(), customer.as_str()])
 }
 
-/// Beginning of the index rows of a customer's records of this kind.
+/// Prefix of the index rows of a customer's records of one kind.
 pub fn customer_records_of_kind(tenant: &TenantId, customer: &CustomerId, kind: &KindName) -> Vec<u8> {
     terminated(&[tenant.as_str(), customer.as_str(), kind.as_str()])
 }
 
-/// Index row of a customer's record that was made at this time. Time counts down in it, so the newest comes first.
+/// Index key of a customer's record. The creation time is inverted, so that the newest sorts first.
 pub fn customer_record(
     tenant: &TenantId,
     customer: &CustomerId,
@@ -193,9 +193,9 @@ pub fn customer_record(
     key
 }
 
-/// Kind and id of the record to which such an index row leads.
+/// Parses the record kind and id from a [`customer_record`] key.
 pub fn parse_customer_record(key: &[u8]) -> Option<(KindName, RecordId)> {
-    // Tenant, customer, kind, and the rest: eight bytes of time, which may be zero, and the id.
+    // Split only after the tenant, customer and kind: the eight time bytes before the id may contain NUL.
     let mut parts = key.splitn(4, |byte| *byte == 0).skip(2);
     let (kind, rest) = (parts.next()?, parts.next()?);
     let id = rest.get(8..)?;
@@ -203,7 +203,7 @@ pub fn parse_customer_record(key: &[u8]) -> Option<(KindName, RecordId)> {
     Some((KindName::from(text(kind)?), RecordId::from(text(id)?)))
 }
 
-/// Beginning of the keys of the former versions of a thing.
+/// Prefix of an entity's previous versions.
 pub fn history(tenant: &TenantId, of: &HistorySubject) -> Vec<u8> {
     match of {
         HistorySubject::Customer(id) => terminated(&[tenant.as_str(), "customer", id.as_str()]),
@@ -212,17 +212,17 @@ pub fn history(tenant: &TenantId, of: &HistorySubject) -> Vec<u8> {
     }
 }
 
-/// Key of a former version. Numbers count down in it, so the newest comes first.
+/// Key of a previous version. The number is inverted, so that the newest sorts first.
 pub fn version(tenant: &TenantId, of: &HistorySubject, number: u64) -> Vec<u8> {
     append(history(tenant, of), (!number).to_be_bytes())
 }
 
-/// Index row by age of the former version with this key, which ended then.
+/// Key in the age index for the version with key `version`, which was superseded at `until`.
 pub fn by_age(until: TimeMs, version: &[u8]) -> Vec<u8> {
     [until.0.to_be_bytes().as_slice(), version].concat()
 }
 
-/// The tenant, the time and the key of the version of such an index row.
+/// Parses the tenant, time and version key from a [`by_age`] key.
 pub fn parse_by_age(key: &[u8]) -> Option<(TenantId, TimeMs, &[u8])> {
     let (until, version) = key.split_at_checked(8)?;
     let until = TimeMs(u64::from_be_bytes(until.try_into().ok()?));
@@ -247,7 +247,7 @@ mod tests {
     #[test]
     fn calls_that_wait_are_sorted_and_name_their_system() {
         let (tenant, crm) = (TenantId::from("t"), CrmName::from("own"));
-        // The number has zero bytes, as the ends of names.
+        // Sequence numbers contain NUL bytes, which also terminate names.
         for number in [0, 1, 256, u64::MAX] {
             let key = write_back(&tenant, &crm, number);
             assert!(key.starts_with(&write_backs(&tenant, &crm)));
@@ -288,7 +288,7 @@ mod tests {
     fn index_rows_lead_to_their_records_and_versions() {
         let (tenant, customer) = (TenantId::from("t"), CustomerId::from("c"));
         let (kind, id) = (KindName::from("purchase"), RecordId::from("P1"));
-        // These times have bytes that are zero, and none.
+        // Cover times with and without NUL bytes.
         for at in [0, 256, u64::MAX, u64::MAX - 255] {
             let key = customer_record(&tenant, &customer, &kind, TimeMs(at), &id);
             let found = parse_customer_record(&key);

@@ -1,10 +1,10 @@
-//! Leads that agents write down in talks: something that the customer may buy.
+//! Sales leads that agents capture during calls.
 //!
-//! A lead is a record like any other. One that comes from a talk has the id of the call, so an agent can write it piece
-//! by piece, and the same piece again if no answer came.
+//! A lead is an ordinary record. One captured in a call has an id derived from the call's, so an agent can write it
+//! incrementally, and retries are idempotent.
 //!
-//! A lead with an owner and a next date comes onto that agent's list on that day. The rows that lead there stand among
-//! those of customers, under a name that no customer can have.
+//! A lead with an owner and a follow-up date appears on that agent's list from that day. These lists reuse the
+//! records-by-customer index, under pseudo ids that no customer can have.
 
 use std::collections::BTreeMap;
 
@@ -22,26 +22,26 @@ use crate::time::TimeMs;
 
 const KIND: &str = "lead";
 
-/// The field with the agent who goes on with a lead.
+/// The field that holds the agent who follows up.
 pub const OWNER: &str = "owner";
 
-/// The field with the day on which somebody is to go on with a lead. It does not say when the lead was made.
+/// The field that holds the follow-up date, which is not the lead's event date.
 pub const NEXT: &str = "next";
 
-/// The fields that agents write in a talk. A lead in which all of them are empty is none.
+/// The fields that agents fill in during a call. If all are empty, there is no lead.
 pub const ASKED: [&str; 4] = ["interest", "product", "note", NEXT];
 
-/// The field that says how far a lead has come, and the words for one that is over.
+/// The pipeline stage field, and the values that close a lead.
 const STAGE: (&str, [&str; 2]) = ("stage", ["won", "lost"]);
 
-/// Begins the names of lists. Ids of customers have no such letter.
+/// The prefix of the pseudo customer ids of agents' lists. Real ids cannot contain control characters.
 const LIST: char = '\u{1}';
 
 pub fn kind() -> KindName {
     KindName::from(KIND)
 }
 
-/// True for a field that says when a record of this kind happened: a date, but not the one on which a lead goes on.
+/// True for a field that can be a record's event date: any date except a lead's follow-up date.
 pub fn is_event_date(kind: &KindName, field: &FieldSpec) -> bool {
     let is_ahead = kind.as_str() == KIND && field.name == NEXT;
     field.form == FieldType::Date && !is_ahead
@@ -51,20 +51,21 @@ pub fn id_for_call(call: CallId) -> RecordId {
     RecordId::minted(&kind(), call.0)
 }
 
-/// Something that an agent writes about the lead from a talk.
+/// An update to the lead captured in a call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "TalkLead")]
 pub struct LeadInput {
     pub call: CallId,
-    /// The agent whose talk it is; `None` = somebody else writes about the call.
+    /// The agent on the call; `None` if another user makes the update.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub agent: Option<AgentId>,
-    /// The fields to set, by the names in [`ASKED`], and [`OWNER`]. An empty text removes one; others stay.
+    /// The fields to set, from [`INPUT_FIELDS`] and [`OWNER`]. An empty value removes a field; unlisted fields are
+    /// unchanged.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub fields: BTreeMap<String, String>,
 }
 
-/// The day on which somebody is to go on with a lead, in days after 1970-01-01; `None` if nobody has to.
+/// A lead's follow-up day, in days since 1970-01-01; `None` if it has none or is closed.
 fn next_day(lead: &Record) -> Option<i32> {
     let fields = &lead.content.fields;
     let (stage, over) = STAGE;
@@ -75,12 +76,12 @@ fn next_day(lead: &Record) -> Option<i32> {
     }
 }
 
-/// The name under which the leads of an agent are listed.
+/// The pseudo customer id under which an agent's leads are indexed.
 fn list_of(agent: &str) -> CustomerId {
     CustomerId::from(format!("{LIST}{agent}"))
 }
 
-/// The row that puts a lead on the list of its owner; `None` if it stands on none.
+/// The key of a lead in its owner's list; `None` if it is on no list.
 pub fn owner_index_key(lead: &Record) -> Option<Vec<u8>> {
     let content = &lead.content;
     let owner = content.fields.get(OWNER)?;
@@ -88,13 +89,13 @@ pub fn owner_index_key(lead: &Record) -> Option<Vec<u8>> {
     if owner.is_empty() || owner.chars().any(char::is_control) {
         return None;
     }
-    // Times count down in such rows, and the earliest day is to come first.
+    // This index inverts times, so invert once more to sort the earliest day first.
     let at = TimeMs(!day.saturating_mul(DAY_MS));
     let list = list_of(owner);
     Some(keys::customer_record(&lead.tenant, &list, &content.kind, at, &content.id))
 }
 
-/// The leads with which an agent is to go on now, those with the earliest days first, at most so many.
+/// Up to `max` of an agent's leads that are due for follow-up, earliest first.
 pub fn leads_due(
     rows: &(impl RowsRead + ?Sized),
     site: &Site,
@@ -110,9 +111,8 @@ pub fn leads_due(
     leads.take_while(|lead| next_day(lead).is_some_and(|day| day <= today)).collect()
 }
 
-/// The lead about which a talk is: the one that was written down in it, or else one of the customer with which somebody
-/// was to go on by now, or has done so since the call `began`. What one client company knows of a customer is not told to
-/// those who answer for another: `client` is the one for which the call is.
+/// The lead that a call is about: the one captured in it, or else a lead of the customer that is due for follow-up or
+/// was updated since the call `started`. Leads of a client other than the call's `client` are not disclosed.
 pub fn lead_for_call(
     rows: &(impl RowsRead + ?Sized),
     site: &Site,

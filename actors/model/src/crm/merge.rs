@@ -1,7 +1,7 @@
-//! Two cards of one person that become one card.
+//! Merging of duplicate customers.
 //!
-//! The card that goes leaves a row behind: its id leads to the customer who stays, so files, links and programs that
-//! still name it find that one. Its versions stay under the former id, as a part of the history.
+//! The source customer leaves a redirect row, so that imports, links and API clients that still use its id resolve to
+//! the target. Its versions remain in the history under the former id.
 
 use serde::{Deserialize, Serialize};
 
@@ -18,27 +18,27 @@ use crate::time::TimeMs;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MergedRow {
     pub tenant: TenantId,
-    /// The id that is no customer any more.
+    /// The source customer's former id.
     pub from: CustomerId,
-    /// The customer who has everything now.
+    /// The target customer.
     pub into: CustomerId,
-    /// The last version of the card that went.
+    /// The source's last version.
     pub version: u64,
-    /// The version of the other card that has taken it in.
+    /// The target's version that the merge produced.
     pub taken_with: u64,
-    /// The numbers of the card that went. See [`restore_merged_numbers`].
+    /// The source's numbers. See [`restore_merged_numbers`].
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub numbers: Vec<E164>,
     pub at: TimeMs,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub by: WrittenBy,
-    /// Some contacts, records, cases or tasks still have to go over.
+    /// Some contacts, records, cases or tasks have yet to be moved to the target.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_moving: bool,
 }
 
 impl MergedRow {
-    /// Its key, and that of the row which leads to it from the customer who stays.
+    /// Its primary key, and its key in the reverse index from the target.
     pub fn keys(&self) -> [Vec<u8>; 2] {
         let mut leading = all_into(&self.tenant, &self.into);
         leading.extend_from_slice(self.from.as_str().as_bytes());
@@ -56,22 +56,22 @@ pub fn merged_id_of(key: &[u8]) -> Option<CustomerId> {
     keys::id_after(after_tenant.strip_prefix(b"f")?, 0)
 }
 
-/// Beginning of the rows that lead to those who were merged into a customer. Their ids end the keys.
+/// Prefix of a target's reverse index. Each key ends with a source id.
 fn all_into(tenant: &TenantId, into: &CustomerId) -> Vec<u8> {
     index_prefix(tenant, b'i', into.as_str())
 }
 
-/// The row of a customer who was merged; `None` for any other id.
+/// The redirect row of a merged customer; `None` for any other id.
 pub fn read_merged(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, from: &CustomerId) -> Option<MergedRow> {
     decode_row(&rows.get(Table::Merged, &merged_key(tenant, from))?)
 }
 
-/// The id under which a customer is known now: another one if the customer was merged.
+/// Resolves a customer id, following the redirect if it was merged.
 pub fn canonical_id(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, id: CustomerId) -> CustomerId {
     read_merged(rows, tenant, &id).map_or(id, |merged| merged.into)
 }
 
-/// Those who were merged into a customer, by their former ids; at most [`limits::MERGED_INTO_ONE`].
+/// The customers merged into `into`, ordered by former id; at most [`limits::MERGED_INTO_ONE`].
 pub fn merged_into(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, into: &CustomerId) -> Vec<MergedRow> {
     let prefix = all_into(tenant, into);
     let page = rows.scan(Table::Merged, &prefix, None, limits::MERGED_INTO_ONE);
@@ -79,8 +79,9 @@ pub fn merged_into(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, into: &Cu
     ids.filter_map(|id| read_merged(rows, tenant, &id)).collect()
 }
 
-/// Puts numbers back on a new profile that `known` has from merged customers. A source that still has two customers says
-/// nothing of them for this one, and its row for the other one is not taken: nobody would be found by them any more.
+/// Re-adds to an imported profile the numbers that `existing` gained through merges. A data source that still has both
+/// customers omits them from this row, and its row for the other customer is ignored, so they would otherwise identify
+/// no customer.
 pub fn restore_merged_numbers(rows: &(impl RowsRead + ?Sized), known: &Customer, profile: &mut Profile) {
     let numbers = known.profile.numbers.iter().copied();
     let lost: Vec<E164> = numbers.filter(|number| !profile.numbers.contains(number)).collect();
@@ -98,20 +99,20 @@ pub fn restore_merged_numbers(rows: &(impl RowsRead + ?Sized), known: &Customer,
 pub struct MergeFieldConflict {
     pub name: String,
     pub stays: String,
-    /// The text that goes. It is found in the history only.
+    /// The source's value, which survives only in the history.
     pub goes: String,
 }
 
-/// The card that two customers have together.
+/// The result of merging two customers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MergePlan {
     pub profile: Profile,
-    /// The texts that are not on it.
+    /// The source values that the merged profile discards.
     pub left_out: Vec<MergeFieldConflict>,
 }
 
-/// Makes one card of two. What the card of `into` says counts; `from` adds what is missing there. Numbers and tags are
-/// those of both, and the main number stays.
+/// Merges two profiles. Values of `into` win, and `from` fills in the gaps. Numbers and tags are combined, and the
+/// primary number is unchanged.
 pub fn plan(from: &Customer, into: &Customer) -> Result<MergePlan, String> {
     let (old, new) = (&from.profile, &into.profile);
     if old.id == new.id {

@@ -1,13 +1,10 @@
-//! Customers: who they are, how often they were in contact, and how they are imported; the records that a
-//! company keeps beside them, the cases for which they wait, and the calls that agents make for campaigns.
+//! The CRM: customers, their contact history and imports, custom records, cases, and campaign calls.
 //!
-//! There may be ten million of them, so nothing here is held in memory: `apply` reads them through
-//! [`Rows`](crate::ports::Rows) by key and by bounded scan, and writes them in the commit that
-//! changes them. The end of a call writes its record, the contact on the customer's timeline and
-//! the figures together.
+//! There may be ten million customers, so nothing here is held in memory: `apply` reads through
+//! [`Rows`](crate::ports::Rows) by key and by bounded scan, and writes in the same commit. The end of a call writes its
+//! CDR, the timeline entry and the statistics atomically.
 //!
-//! Numbers arrive normalised: the rules of the tenant's country are applied before a command is
-//! proposed.
+//! Numbers arrive normalised: the tenant's country rules are applied before a command is proposed.
 
 mod calls;
 pub mod case;

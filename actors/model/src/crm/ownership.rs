@@ -1,4 +1,5 @@
-//! Which rows belong to a person. Each table declares how its rows identify somebody, and `SubjectScanner::is_subject` decides.
+//! Decides which rows belong to a data subject. Each table declares the identifiers in its rows, and
+//! `SubjectScanner::is_subject` matches them.
 
 use std::collections::BTreeSet;
 
@@ -13,12 +14,12 @@ use crate::ids::{ClientName, CustomerId, TenantId};
 use crate::ports::RowsRead;
 use crate::site::Site;
 
-/// The name of a field with the customer's own address consists of these, digits and punctuation.
-/// They are removed in this order.
+/// The words, besides digits and punctuation, that may make up the name of a field with the customer's own address.
+/// They are stripped in this order.
 const OWN_EMAIL_WORDS: &str = "alternative alternate secondary business customer personal courriel address adresse contact \
     primary private correo office other home email main mail work alt 电子 邮箱 邮件 地址 工作 个人 备用 客户 联系";
 
-/// What limits the match of a person, from feature level 3.
+/// Restrictions on matching a data subject, from feature level 3.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PersonScope {
     /// The customer's client. Rows of other clients match only by customer ID.
@@ -69,12 +70,12 @@ impl DataSubject {
         }
     }
 
-    /// The client that the person is confined to.
+    /// The client that the subject is scoped to.
     pub fn client(&self) -> Option<&ClientName> {
         self.scope.as_ref()?.client.as_ref()
     }
 
-    /// True for an agent's last call with the person.
+    /// True if an agent's last call was with the subject.
     pub fn matches_last_talk(&self, site: &Site, last: &LastTalk) -> bool {
         let client = || last.client.as_ref().or_else(|| site.client_of_queue(last.queue.as_ref()?)).cloned();
         self.is_customer(last.customer.as_ref())

@@ -1,5 +1,5 @@
-//! A person outside: the customer, the name and the numbers by which rows may know somebody, and how a number or an
-//! id is found in a text, however people have written it.
+//! Data subjects: the customer id, name and numbers by which rows may identify a person, and the redaction of numbers
+//! and ids in free text, whatever their formatting.
 
 use serde::{Deserialize, Serialize};
 
@@ -14,35 +14,35 @@ use crate::ids::CustomerId;
 use crate::number::{DIGITS_MIN, E164};
 use crate::ports::RowsRead;
 
-/// Stands in a text for what was taken out.
+/// The placeholder for redacted text.
 pub const TAKEN_OUT: &str = "[erased]";
 
-/// Signs that people write within a number.
+/// Separators that may appear within a phone number.
 const SIGNS: &[u8] = b" -/().";
-/// So many of them at most stand together, as in `+49 (0) 30`.
+/// The longest run of separators, as in `+49 (0) 30`.
 const SIGNS_TOGETHER: usize = 3;
-/// Groups of digits that are looked at as one number, as in `+49 30 12 34 56 78`.
+/// The most digit groups in one number, as in `+49 30 12 34 56 78`.
 const GROUPS: usize = 8;
-/// Letters that may stand right before a number, as in `tel13800138000`.
+/// The most letters that may directly precede a number, as in `tel13800138000`.
 const LETTERS: usize = 5;
 /// Digits of the longest country code.
 const COUNTRY_DIGITS: usize = 3;
 
-/// A person outside.
+/// The identifiers of an external person.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Person")]
 pub struct DataSubject {
-    /// The customer; `None` for somebody of whom only a number is known.
+    /// `None` for a subject who is not a customer.
     pub customer: Option<CustomerId>,
-    /// Ids that the customer had before two cards were made one. Old rows still name them.
+    /// The ids of customers merged into this one, which old rows still refer to.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub former: Vec<CustomerId>,
     /// The name of the customer; may be empty.
     pub name: String,
     /// The numbers that no other customer has.
     pub numbers: Vec<E164>,
-    /// The numbers that another customer has too, such as that of a family. They lead to this person only in rows
-    /// that name the customer, or where the scope makes them unambiguous.
+    /// Numbers shared with another customer, such as a family landline. They match only in rows linked to this
+    /// customer, or where the scope makes them unambiguous.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub shared: Vec<E164>,
     /// E-mail addresses, in lower case.
@@ -82,7 +82,7 @@ impl DataSubject {
         Self { emails: vec![address.to_lowercase()], ..Self::default() }
     }
 
-    /// All ids under which rows may know the person.
+    /// The subject's current and former customer ids.
     pub fn ids(&self) -> impl Iterator<Item = &CustomerId> {
         self.customer.iter().chain(&self.former)
     }
@@ -92,20 +92,21 @@ impl DataSubject {
         id.is_some_and(|id| self.ids().any(|own| own == id))
     }
 
-    /// True if a number belongs to nobody but this person.
+    /// True if the number belongs exclusively to the subject.
     pub fn owns_number(&self, number: &str) -> bool {
         let mut own = self.numbers.iter();
         own.any(|own| is_same_number(&own.to_string(), number))
     }
 
-    /// True for a caller with such a number, or in a row of the customer.
+    /// True if the row is linked to the subject, or the caller has one of the subject's exclusive numbers.
     pub fn matches_caller(&self, customer: Option<&CustomerId>, from: &Caller) -> bool {
         let e164 = from.e164.as_ref();
         let is_customer = self.is_customer(customer);
         is_customer || e164.is_some_and(|one| self.numbers.contains(one)) || self.owns_number(&from.number)
     }
 
-    /// True if the person takes part in a live call. The number that somebody outside has dialled is one of the house.
+    /// True if the subject is a party to a live call. The dialled number counts only for calls from an extension, since
+    /// an inbound caller dials one of our own numbers.
     pub fn is_in_call(&self, call: &CallRow) -> bool {
         let is_out = call.from.extension.is_some();
         let has = |number: &str| {
@@ -118,7 +119,7 @@ impl DataSubject {
             || call.legs.iter().any(|leg| is_called(&leg.role))
     }
 
-    /// A text without the numbers of the person; `None` if it has none.
+    /// Redacts the subject's numbers; `None` if the text has none.
     pub fn redact(&self, text: &str) -> Option<String> {
         let is_own = |number: &str| {
             let mut own = self.numbers.iter();
@@ -127,23 +128,23 @@ impl DataSubject {
         redact_numbers(text, is_own)
     }
 
-    /// True if a text names the customer or has a number of the person.
+    /// True if a text contains one of the subject's ids or numbers.
     pub fn is_named_in(&self, text: &str) -> bool {
         let has_id = self.ids().any(|id| redact_word(text, id.as_str()).is_some());
         has_id || self.redact(text).is_some()
     }
 }
 
-/// True if the digits `found` in a text are the number `own`, which has its country code. They may lack that, but not
-/// more: many orders and devices have numbers that are the end of somebody's telephone number.
+/// True if the digits `candidate` from a text match the E.164 number `number`. Only the country code may be missing,
+/// since many order and serial numbers happen to be a suffix of a phone number.
 pub fn matches_number(own: &str, found: &str) -> bool {
     let digits = found.trim_start_matches(['+', '0']).len();
     let complete = own.trim_start_matches('+').len();
     digits + COUNTRY_DIGITS >= complete && is_same_number(own, found)
 }
 
-/// A text without the numbers that are meant; `None` if it has none. `is_meant` is given digits, with the `+` before
-/// them if there is one. A text that is nothing but such a number becomes empty.
+/// Redacts the numbers that satisfy `predicate`; `None` if there are none. `predicate` receives the digits with any
+/// leading `+`. A text that consists only of such a number becomes empty.
 pub fn redact_numbers(text: &str, is_meant: impl Fn(&str) -> bool) -> Option<String> {
     if text.len() < DIGITS_MIN {
         return None;
@@ -166,7 +167,7 @@ pub fn redact_numbers(text: &str, is_meant: impl Fn(&str) -> bool) -> Option<Str
             let number = digits(candidate);
             number.len() >= DIGITS_MIN && is_meant(&number)
         };
-        // The longest first: a shorter one may be the beginning of another number.
+        // Try the longest first: a shorter match may be the prefix of another number.
         if let Some(end) = ends.iter().rev().find(is_it) {
             out.push_str(&text[done..at]);
             out.push_str(TAKEN_OUT);
@@ -182,12 +183,12 @@ pub fn redact_numbers(text: &str, is_meant: impl Fn(&str) -> bool) -> Option<Str
     Some(if out.trim() == TAKEN_OUT { String::new() } else { out })
 }
 
-/// A text without a word, such as an id; `None` if it is not there.
+/// Redacts whole-word occurrences of `word`, such as an id; `None` if there are none.
 pub fn redact_word(text: &str, word: &str) -> Option<String> {
     without_matches(text, text, word)
 }
 
-/// The same, ignoring ASCII case. Unicode's case mapping may differ between two nodes' builds.
+/// Like [`redact_word`], ignoring ASCII case. Unicode case mapping may differ between two nodes' builds.
 pub fn redact_word_ignore_case(text: &str, word: &str) -> Option<String> {
     without_matches(text, &text.to_ascii_lowercase(), &word.to_ascii_lowercase())
 }
@@ -218,11 +219,11 @@ fn is_word(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || byte == b'_'
 }
 
-/// True if a number may begin here: an id, a hash or a name goes on with digits as well.
+/// True if a phone number may start here. Digits inside an id, hash or name do not count.
 fn begins_number(bytes: &[u8], at: usize) -> bool {
     let is_digit = |at: usize| bytes.get(at).is_some_and(u8::is_ascii_digit);
     if bytes.get(at) == Some(&b'+') {
-        // It may be behind the digit for a line, as in `0+493012345678`.
+        // The `+` may follow an outside-line prefix, as in `0+493012345678`.
         return is_digit(at + 1);
     }
     if !is_digit(at) {
@@ -233,7 +234,7 @@ fn begins_number(bytes: &[u8], at: usize) -> bool {
     before.all(|(count, byte)| byte.is_ascii_alphabetic() && count < LETTERS)
 }
 
-/// Where the groups of digits end that may be one number, which begins here.
+/// The end offset of each digit group that may belong to the number starting at `at`.
 fn ends_of_groups(bytes: &[u8], at: usize) -> Vec<usize> {
     let count = |from: usize, is_meant: &dyn Fn(u8) -> bool| {
         let rest = bytes.get(from..).unwrap_or_default().iter();
@@ -257,9 +258,9 @@ fn ends_of_groups(bytes: &[u8], at: usize) -> Vec<usize> {
     ends
 }
 
-/// The digits of a number as people write it, with the `+` before them.
+/// Strips the formatting from a number, keeping a leading `+`.
 fn digits(number: &str) -> String {
-    // In `+49 (0)30 …` the prefix in brackets is dialled inside the country only.
+    // In `+49 (0)30 …`, the bracketed trunk prefix is dialled only domestically.
     let mut number = if number.contains('(') { number.replace("(0)", "") } else { number.to_owned() };
     let mut has_plus = number.starts_with('+');
     number.retain(|letter| std::mem::take(&mut has_plus) || letter.is_ascii_digit());

@@ -1,7 +1,7 @@
-//! Records: typed things that a company keeps beside its customers, such as products, purchases and leads.
+//! Records: custom objects stored alongside customers, such as products, purchases and leads.
 //!
-//! Three kinds are built in; the site adds fields to them, and further kinds. A record may belong to a customer,
-//! and is removed with the customer. There may be millions, so they are read by key and by bounded scan.
+//! Three kinds are built in; the site can extend them and add others. A record may belong to a customer, and is then
+//! deleted with that customer. There may be millions, so they are read by key and by bounded scan.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
@@ -22,7 +22,7 @@ use crate::time::TimeMs;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KindSpec {
     pub title: String,
-    /// Its fields, in the order in which people read them. A record has no others.
+    /// Its fields, in display order. Records cannot have undeclared fields.
     pub fields: Vec<FieldSpec>,
 }
 
@@ -32,27 +32,27 @@ impl KindSpec {
     }
 }
 
-/// Names that each record has without any word in the site. A site may declare them to give them a title.
+/// The built-in fields of every record. A site may declare them to set a title.
 pub const OWN_FIELDS: [&str; 3] = ["id", "customer", "client"];
 
-/// The part of a record that people write.
+/// The user-editable part of a record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Content")]
 pub struct RecordContent {
     pub kind: KindName,
-    /// The id in the company's own system; empty in a command that lets `apply` mint one.
+    /// The id in the company's own system. If it is empty in a command, `apply` mints one.
     pub id: RecordId,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub customer: Option<CustomerId>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,
-    /// The values of its fields, by name, in the forms that the kind gives them.
+    /// Field values by name, in the canonical format of their types.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub fields: BTreeMap<String, String>,
 }
 
 impl RecordContent {
-    /// Checks lengths and counts, whatever the kind is.
+    /// Checks the size limits, which do not depend on the kind.
     pub fn check(&self) -> Result<(), String> {
         let (id_max, name_max) = (limits::CUSTOMER_ID_BYTES, limits::CUSTOMER_NAME_BYTES);
         let customer = self.customer.as_ref().map_or("", CustomerId::as_str);
@@ -63,7 +63,7 @@ impl RecordContent {
         check_total_bytes(check_fields(&self.fields)?)
     }
 
-    /// This content as far as a file has these columns, and `known` in everything else.
+    /// Takes `columns` from this content and everything else from `existing`.
     #[must_use]
     pub fn overlay(self, known: &Self, columns: &BTreeSet<String>) -> Self {
         let has = |name: &str| columns.contains(name);
@@ -77,7 +77,7 @@ impl RecordContent {
         }
     }
 
-    /// The texts that are no fields of the kind, by the names in [`OWN_FIELDS`].
+    /// The values of the built-in fields, named as in [`BUILT_IN_FIELDS`].
     pub fn built_in_fields(&self) -> Vec<(&'static str, String)> {
         vec![
             ("id", self.id.to_string()),
@@ -90,24 +90,23 @@ impl RecordContent {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
     pub tenant: TenantId,
-    /// The part that people write.
     pub content: RecordContent,
-    /// Rises by one with each change of the content, from 1.
+    /// Incremented on each content change, from 1.
     pub version: u64,
     pub created_at: TimeMs,
     /// When the content was last changed.
     pub updated_at: TimeMs,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub written_by: WrittenBy,
-    /// The hashes of the texts that came from a file last, by column. While the file says the same, what people have
-    /// written here since stays.
+    /// Hashes of the values last imported from a file, by column. While the file is unchanged, later user edits are
+    /// preserved.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub copied: BTreeMap<String, u64>,
 }
 
 impl Record {
-    /// The value of a field: one that the kind declares, or `id`, `customer` or `client`. `None` if it is not
-    /// filled in, or has another form since the site was changed.
+    /// The value of a declared field, or of `id`, `customer` or `client`. `None` if it is unset, or no longer matches
+    /// the field's configured type.
     pub fn field(&self, kind: &KindSpec, name: &str) -> Option<FieldValue<'_>> {
         let content = &self.content;
         match name {
@@ -124,7 +123,7 @@ impl Record {
         }
     }
 
-    /// The kind and id of the record that a field names, such as the product of a purchase.
+    /// The kind and id of the record that a field links to, such as the product of a purchase.
     pub fn link(&self, kind: &KindSpec, name: &str) -> Option<(KindName, RecordId)> {
         let FieldType::Link(to) = &kind.field(name)?.form else {
             return None;
@@ -134,7 +133,7 @@ impl Record {
     }
 }
 
-/// The kinds that every site has, unless it names one of them with further fields.
+/// The built-in kinds, which a site may extend with further fields.
 pub fn built_in_kinds() -> &'static BTreeMap<KindName, KindSpec> {
     static KINDS: LazyLock<BTreeMap<KindName, KindSpec>> = LazyLock::new(make_built_in);
     &KINDS
@@ -195,8 +194,7 @@ pub fn read_record(
     decode_row(&rows.get(Table::Record, &keys::record(tenant, kind, id))?)
 }
 
-/// The records of a customer of this kind, at most `most`. Those that were made last come first; `after` is
-/// the last one that was seen already.
+/// Up to `max` of a customer's records of a kind, newest first, starting after the record `after`.
 pub fn records_of(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
@@ -216,7 +214,7 @@ pub fn records_of(
     ids.filter_map(|id| read_record(rows, tenant, kind, &id)).collect()
 }
 
-/// Records of this kind by id, at most `most`, behind the id `after`.
+/// Up to `max` records of a kind in id order, starting after the id `after`.
 pub fn records_of_kind(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,

@@ -1,4 +1,5 @@
-//! Numbers and e-mail addresses that several customers have. One is ambiguous only among those who could own a row.
+//! Numbers and e-mail addresses shared by several customers. Such an address is ambiguous in a row only if more than
+//! one of its owners could own that row.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +22,7 @@ pub fn own_addresses(profile: &Profile) -> Vec<String> {
     numbers.chain(own_emails(profile)).collect()
 }
 
-/// The clients that know `customer` but no other holder of `address` among `candidates`; `None` if it is not shared.
+/// The clients that know `customer` but no other owner of `address` among `candidates`; `None` if it is not shared.
 pub fn unambiguous_clients(
     site: &Site,
     customer: &Customer,
@@ -34,7 +35,7 @@ pub fn unambiguous_clients(
             other.profile.id != customer.profile.id && own_addresses(&other.profile).iter().any(|own| own == address)
         })
         .collect();
-    // An index lookup stops at this limit, so there may be more holders.
+    // An index lookup stops at this limit, so there may be more owners.
     let is_complete = candidates.len() < CUSTOMERS_PER_NUMBER;
     let clients = site.clients.keys().chain(&customer.profile.client).filter(|client| {
         let client = Some(*client);
@@ -43,7 +44,7 @@ pub fn unambiguous_clients(
     (!others.is_empty()).then(|| clients.cloned().collect())
 }
 
-/// Adds what the indexes reveal to the addresses that are `known` to be shared.
+/// Adds the shared addresses found in the indexes to those already `known`.
 pub fn shared_addresses(
     rows: &dyn RowsRead,
     site: &Site,
@@ -87,7 +88,7 @@ impl DataSubject {
         shared.filter(|(_, clients)| self.is_unlinked() || !clients.is_empty()).map(|(address, _)| address)
     }
 
-    /// True if one of the person's addresses may be somebody else's in a row of `client`.
+    /// True if one of the subject's addresses may refer to another person in a row of `client`.
     pub fn is_ambiguous(&self, address: &str, client: Option<&ClientName>) -> bool {
         match self.scope.as_ref().and_then(|scope| scope.shared.get(address)) {
             None => false,
@@ -96,7 +97,7 @@ impl DataSubject {
         }
     }
 
-    /// True for a shared number that identifies the person in a call with this customer and client.
+    /// True for a shared number that identifies the subject in a call with this customer and client.
     pub(crate) fn claims(&self, number: &str, customer: Option<&CustomerId>, client: Option<&ClientName>) -> bool {
         (customer.is_none() || !self.is_unlinked())
             && self

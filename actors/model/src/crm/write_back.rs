@@ -1,4 +1,4 @@
-//! What a CDR discloses to an external CRM or webhook.
+//! The CDR data that is disclosed to an external CRM or webhook.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +20,8 @@ impl CdrRow {
         }
     }
 
-    /// True for a call with somebody outside that was not refused at once, and for which a phone there was called.
+    /// True for an external call, unless it was rejected or failed before reaching a queue, or its originating phone
+    /// never answered.
     pub fn is_told_outside(&self) -> bool {
         let is_outside =
             self.customer.is_some() || self.trunk.is_some() || self.legs.iter().any(LegRow::is_outside_party);
@@ -28,7 +29,7 @@ impl CdrRow {
         is_outside && !self.is_unanswered_originate() && (self.queue.is_some() || !is_refused)
     }
 
-    /// True if the call was in queues of several client companies: none of them may know all of it.
+    /// True if the call involved several clients, none of which may see all of it.
     pub fn is_shared(&self, site: &Site) -> bool {
         let queues = self.attribution().routed_queues();
         let of_queues = queues.filter_map(|queue| site.client_of_queue(queue));
@@ -36,7 +37,7 @@ impl CdrRow {
         clients.len() > 1
     }
 
-    /// A hash of the party outside.
+    /// A hash of the external party.
     pub fn party(&self) -> u64 {
         let customer = self.customer.as_ref().map(|id| id.as_str());
         hash_u64(customer.unwrap_or_else(|| self.external_number()).as_bytes())

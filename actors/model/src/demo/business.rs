@@ -53,7 +53,7 @@ impl SyntheticCall {
 }
 
 impl SyntheticDetails {
-    /// Adds those that apply to the call, and its segments.
+    /// Adds the applicable details and the call's segments to its CDR.
     pub fn add_to(self, cdr: &mut CdrRow) {
         cdr.customer = self.customer;
         cdr.data.extend(self.data);

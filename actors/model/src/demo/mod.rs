@@ -56,7 +56,7 @@ pub struct SyntheticDay {
     pub tallies: Vec<(Subject, TimeMs, StatsCounters)>,
 }
 
-/// A call that never took place.
+/// A generated call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SyntheticCall {
     /// Its id, rising with the end time.
@@ -81,7 +81,7 @@ pub struct SyntheticCall {
     pub transcript: Vec<Utterance>,
     /// Its review, and the actions on it by author.
     pub review: Option<(ReviewRequest, Vec<(String, ReviewAction)>)>,
-    /// What the standard reports read.
+    /// The data that the standard reports need.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub details: Option<SyntheticDetails>,
 }
@@ -97,9 +97,9 @@ pub struct SyntheticDetails {
     pub wait_reason: Option<WaitReason>,
     /// The agent missed a first offer.
     pub was_missed: bool,
-    /// What the caller was hearing at an abandon.
+    /// The prompt that was playing when the caller abandoned.
     pub hangup_prompt: Option<HangupPrompt>,
-    /// The IVR visit before the queue. If it lasts to the end of the call, the call is self-service.
+    /// The IVR session before the queue. If it lasts to the end of the call, the call is self-service.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub ivr: Option<MenuVisit>,
 }

@@ -1,4 +1,4 @@
-//! Agent desktop: the methods of a call's rows that this domain uses.
+//! Desktop-specific methods of call rows.
 
 use crate::call::{CallRow, LegRow};
 use crate::ids::LegId;
@@ -10,7 +10,7 @@ impl CallRow {
         before.is_some_and(LegRow::is_live)
     }
 
-    /// True for a leg that is called anew, so that its phone answers by itself.
+    /// True for a leg that is being redialled with auto-answer.
     pub fn is_auto_answer_redial(&self, leg: LegId) -> bool {
         self.legs.iter().any(|other| other.after == Some(leg))
     }

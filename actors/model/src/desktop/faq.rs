@@ -1,4 +1,4 @@
-//! How often agents open the usual questions of a site, so that the company sees which answers are needed.
+//! FAQ usage statistics, which show which answers agents need.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,22 +8,21 @@ use crate::keys::{append, terminated};
 use crate::ports::{RowsRead, Table};
 use crate::time::TimeMs;
 
-/// Use of a question. The count stays when another version of the site has another answer to it. It is forgotten when
-/// nobody has opened the question for a year.
+/// The usage of an FAQ entry. The count survives changes to the answer, and expires after a year without use.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaqRow {
     /// How often agents have opened it.
     pub opened: u64,
-    /// When one did so last.
+    /// When it was last opened.
     pub last_at: TimeMs,
 }
 
-/// Beginning of the keys of a tenant's questions.
+/// Prefix of a tenant's FAQ usage rows.
 pub fn faq_prefix(tenant: &TenantId) -> Vec<u8> {
     terminated(&[tenant.as_str()])
 }
 
-/// Key of a question. It has a hash of it, since a question may be long.
+/// Key of an FAQ entry. The question is hashed, since it may be long.
 pub fn faq_key(tenant: &TenantId, question: &str) -> Vec<u8> {
     let hash = blake3::hash(question.as_bytes());
     append(faq_prefix(tenant), &hash.as_bytes()[..16])

@@ -1,7 +1,7 @@
-//! The outcomes of a call and the notes on it, as agents write them: one note for each agent who talked.
+//! A call's wrap-up data: outcomes, and one note per agent who handled it.
 //!
-//! They stand in the row of the call while that is live, then in its record and on the customer's timeline.
-//! An agent may still write after the call has ended.
+//! It is stored in the call row while the call is live, and afterwards in the CDR and on the customer's timeline.
+//! Agents can still edit it after the call has ended.
 
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
@@ -13,25 +13,25 @@ use crate::ids::AgentId;
 use crate::limits;
 use crate::time::TimeMs;
 
-/// The outcome of a talk after which the agent had to choose one, and chose none in time.
+/// The outcome recorded when an agent does not choose a required one in time.
 pub const NONE_GIVEN: &str = "none given";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChosenOutcome {
     /// Its name in the site, such as `complaint/late delivery`, or [`NONE_GIVEN`].
     pub name: String,
-    /// The agent whose talk it is about; `None` if a supervisor has set it for the whole call.
+    /// The agent that it applies to; `None` if a supervisor set it for the whole call.
     pub agent: Option<AgentId>,
-    /// The name of the token with which it was chosen, or the agent who dialled its code.
+    /// The name of the token that chose it, or the agent who dialled its code.
     pub by: String,
     pub at: TimeMs,
-    /// For an outcome of the whole call, the agent who had the call then, or had it last.
+    /// For a whole-call outcome, the current or last agent at the time.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub credited_to: Option<AgentId>,
 }
 
 impl ChosenOutcome {
-    /// The agent for whom it counts. No other agent's choice replaces it.
+    /// The agent credited with it. No other agent's choice replaces it.
     pub fn owner(&self) -> Option<&AgentId> {
         self.agent.as_ref().or(self.credited_to.as_ref())
     }
@@ -39,44 +39,44 @@ impl ChosenOutcome {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TalkNote {
-    /// The agent whose talk it is about; `None` if somebody else has written about the whole call.
+    /// The agent that it belongs to; `None` for another user's note on the whole call.
     pub agent: Option<AgentId>,
-    /// The name of the token with which it was written.
+    /// The name of the author's token.
     pub by: String,
-    /// When it was begun.
+    /// When it was created.
     pub at: TimeMs,
     pub text: String,
 }
 
 impl TalkNote {
-    /// True if this one takes the place of the other: each agent has one note in a call.
+    /// True if this note replaces `other`: each author has one note per call.
     fn replaces(&self, other: &Self) -> bool {
         self.agent == other.agent && (self.agent.is_some() || self.by == other.by)
     }
 }
 
-/// The customer's answer to the offer on the card, as somebody has written it down.
+/// The customer's recorded response to the offer in the screen pop.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OfferAnswer {
     pub result: OfferResult,
-    /// The agent whose talk it is about; `None` if somebody else has written it.
+    /// The agent on the call; `None` if another user recorded it.
     pub agent: Option<AgentId>,
-    /// The name of the token with which it was written.
+    /// The name of the token that recorded it.
     pub by: String,
     pub at: TimeMs,
 }
 
-/// The way that a talk took through a script: the answers of the other party, from the first step of the script on.
+/// The path that a call took through an agent script: the customer's answers, from the first step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "GuideWay")]
 pub struct AgentScriptPath {
     /// The name of the script in the site.
     pub guide: String,
-    /// The answers, as the script words them, in the order in which they were given.
+    /// The answers in the order given, as worded in the script.
     pub answers: Vec<String>,
-    /// The agent whose talk it is about; `None` if somebody else has chosen the answers.
+    /// The agent on the call; `None` if another user chose the answers.
     pub agent: Option<AgentId>,
-    /// The name of the token with which the last answer was chosen.
+    /// The name of the token that chose the last answer.
     pub by: String,
     /// When the last answer was chosen.
     pub at: TimeMs,
@@ -90,34 +90,33 @@ impl AgentScriptPath {
 }
 
 named_enum! {
-    /// The result of a question for secret digits in a talk.
+    /// The result of a secure DTMF capture during a call.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     #[serde(rename = "SecretOutcome")]
     pub enum SecureDtmfOutcome {
-        /// They were right.
+        /// The digits were valid.
         Valid = "valid",
-        /// They were wrong, each time.
+        /// Every attempt was invalid.
         Invalid = "invalid",
-        /// Somebody has typed some, and nobody could say whether they are right.
+        /// Digits were entered, but could not be verified.
         Unchecked = "unchecked",
-        /// Nobody has typed any.
+        /// No digits were entered.
         Missing = "missing",
-        /// The digits are typed now; or the question was taken back, or somebody hung up, before there was a result.
+        /// The capture is in progress, or was cancelled or ended by a hang-up before it had a result.
         Unfinished = "unfinished",
     }
 }
 
-/// Secret digits for which somebody has asked in a talk, and all that is kept of them.
+/// The record of a secure DTMF capture. It never includes the digits.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "GivenSecret")]
 pub struct SecureDtmfCapture {
-    /// Which ones, by the name that agents read.
+    /// The capture's name, as shown to agents.
     pub secret: String,
-    /// Whether they were right.
     pub outcome: SecureDtmfOutcome,
-    /// The agent who has asked, if one did.
+    /// The requesting agent, if any.
     pub agent: Option<AgentId>,
-    /// When that was known; of an unfinished question, when it was put.
+    /// When the outcome became known or, if unfinished, when the capture started.
     pub at: TimeMs,
 }
 
@@ -141,7 +140,7 @@ named_enum! {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SkippedFields {
     pub agent: AgentId,
-    /// Their names.
+    /// The names of the skipped fields.
     pub fields: Vec<String>,
     pub reason: FieldSkipReason,
 }
@@ -153,22 +152,22 @@ pub struct WrapUpSummary {
     /// Every outcome that was chosen, oldest first. `CdrRow::final_outcomes` says which count.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub outcomes: Vec<ChosenOutcome>,
-    /// A note without a writer: calls had only one before each agent got an own one. May be empty.
+    /// The legacy note without an author, from before notes were per agent. May be empty.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub note: String,
-    /// The notes, in the order in which they were begun.
+    /// The notes, in creation order.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub notes: Vec<TalkNote>,
-    /// The segment whose offer stood on the card when it was known who called; `None` if there was no offer.
+    /// The segment whose offer was in the screen pop when the caller was identified; `None` if there was no offer.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub strategy: Option<String>,
-    /// The answer to that offer.
+    /// The response to that offer.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub answer: Option<OfferAnswer>,
-    /// The ways through scripts, in the order in which they were begun: one for each agent and script.
+    /// Agent script paths in creation order, one per agent and script.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub guides: Vec<AgentScriptPath>,
-    /// Secret digits for which somebody has asked, oldest first.
+    /// Secure DTMF captures, oldest first.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub secrets: Vec<SecureDtmfCapture>,
     /// Skipped required fields, with one entry per agent.
@@ -176,26 +175,25 @@ pub struct WrapUpSummary {
     pub skipped_fields: Vec<SkippedFields>,
 }
 
-/// Something to be written about a call.
+/// An update to a call's wrap-up summary.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SummaryEntry {
-    /// Another outcome.
+    /// Appends an outcome.
     Outcome(ChosenOutcome),
     /// [`NONE_GIVEN`]. It is listed first, so that it never replaces a chosen outcome.
     MissingOutcome(ChosenOutcome),
-    /// A note, in the place of the one that the same agent has written. An empty one removes that.
+    /// Replaces the same author's note. An empty note removes it.
     Note(TalkNote),
-    /// The answer to the offer, in the place of the one before.
+    /// Replaces the response to the offer.
     Answer(OfferAnswer),
-    /// A way through a script, in the place of the one that the same agent took through it before. One without
-    /// answers removes that.
+    /// Replaces the same agent's path through this script. A path without answers removes it.
     Guide(AgentScriptPath),
-    /// Skipped required fields, in place of those of the same agent.
+    /// Replaces the same agent's skipped required fields.
     Skipped(SkippedFields),
 }
 
 impl WrapUpSummary {
-    /// Writes an entry. False if that changes nothing.
+    /// Applies an entry. Returns false if nothing changed.
     pub fn write(&mut self, entry: SummaryEntry) -> bool {
         match entry {
             SummaryEntry::Outcome(outcome) => {
@@ -226,7 +224,7 @@ impl WrapUpSummary {
         true
     }
 
-    /// Notes a question for secret digits, and later its result in the same place.
+    /// Records the start of a secure DTMF capture. Its result later replaces that entry.
     pub fn record_secure_dtmf(&mut self, given: SecureDtmfCapture) {
         let is_open = |one: &SecureDtmfCapture| one.outcome == SecureDtmfOutcome::Unfinished;
         if !is_open(&given) && self.secrets.last().is_some_and(is_open) {
@@ -267,7 +265,7 @@ impl WrapUpSummary {
         true
     }
 
-    /// The place of the way that an agent took through a script.
+    /// The index of an agent's path through a script.
     fn way_of(&self, agent: Option<&AgentId>, guide: &str) -> Option<usize> {
         let mut ways = self.guides.iter();
         ways.position(|one| one.agent.as_ref() == agent && one.guide == guide)
@@ -277,14 +275,14 @@ impl WrapUpSummary {
         self.way_of(agent, guide).is_some()
     }
 
-    /// All ways through scripts as one text, such as `order: new customer → by post`; empty if there are none.
+    /// All script paths joined into one string, such as `order: new customer → by post`; empty if there are none.
     pub fn joined_script_paths(&self) -> String {
         let ways = self.guides.iter();
         let ways = ways.map(AgentScriptPath::text);
         ways.collect::<Vec<_>>().join("; ")
     }
 
-    /// All notes as one text, in the order in which they were begun; empty if there are none.
+    /// All notes joined in creation order; empty if there are none.
     pub fn joined_notes(&self) -> String {
         let all = self.notes.iter().map(|note| note.text.as_str());
         let all = std::iter::once(self.note.as_str()).chain(all);
@@ -296,21 +294,20 @@ impl WrapUpSummary {
         self.note_by(Some(agent), "")
     }
 
-    /// The same for any writer: without an agent, the note on the whole call that was written with the token
-    /// of this name.
+    /// An agent's note or, without an agent, the whole-call note written by the token named `by`.
     pub fn note_by(&self, agent: Option<&AgentId>, by: &str) -> Option<&str> {
         let mut notes = self.notes.iter();
         let own = notes.find(|note| note.agent.as_ref() == agent && (agent.is_some() || note.by == by));
         own.map(|note| note.text.as_str())
     }
 
-    /// The outcome that holds.
+    /// The effective outcome, which is the latest.
     pub fn outcome(&self) -> Option<&str> {
         self.outcomes.last().map(|last| last.name.as_str())
     }
 
-    /// The outcome that holds for an agent: the own one, or one for the whole call. That covers the agents who had
-    /// joined when it was set; a later receiver still owes one.
+    /// The effective outcome for an agent: their own, or a whole-call outcome. The latter covers only the agents who
+    /// had joined when it was set; a later transfer target must still choose one.
     pub fn outcome_for(&self, agent: &AgentId, attribution: Attribution<'_>) -> Option<&str> {
         let covers = |outcome: &&ChosenOutcome| match (&outcome.agent, &outcome.credited_to) {
             (Some(own), _) => own == agent,
@@ -320,7 +317,7 @@ impl WrapUpSummary {
         self.outcomes.iter().rfind(covers).map(|outcome| outcome.name.as_str())
     }
 
-    /// The outcome that an agent has chosen last for the own talk.
+    /// The latest outcome that an agent chose for their own part of the call.
     pub fn outcome_of(&self, agent: &AgentId) -> Option<&str> {
         let mut newest = self.outcomes.iter().rev();
         let own = newest.find(|one| one.agent.as_ref() == Some(agent));

@@ -1,6 +1,5 @@
-//! The last talk of an agent, a call for help, messages of supervisors and the recordings on which they have left a
-//! mark, as the agent's screen shows them.
-//! They are a part of the agent's row, so that a screen at another node shows the same.
+//! Per-agent desktop state: the last call, help requests, supervisor messages and reviewed recordings. It is part of
+//! the agent's row, so a desktop shows the same state on any node.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,90 +10,87 @@ use crate::limits;
 use crate::outbound::task::{CallTask, NewTask};
 use crate::time::TimeMs;
 
-/// The part of an agent's row for the agent's screen.
+/// The desktop state in an agent's row.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[serde(rename = "Workplace")]
 pub struct DesktopSession {
-    /// The talk that ended last.
+    /// The agent's most recently ended call.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub last: Option<LastTalk>,
-    /// The agent has called for a supervisor, and none has reacted yet.
+    /// A help request that no supervisor has responded to yet.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub help: Option<HelpRequest>,
-    /// Messages of supervisors since sign-in, oldest first.
+    /// Supervisor messages since sign-in, oldest first.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub messages: Vec<Memo>,
-    /// The agent has begun to write something that belongs to the end of a talk.
+    /// Unsaved wrap-up input.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub draft: Option<Box<WrapUpDraft>>,
-    /// Recordings of own talks on which supervisors have left a mark, the latest one last. Some may be deleted
-    /// by now.
+    /// The agent's recordings that supervisors have marked, oldest first. Some may have been deleted since.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub reviewed: Vec<RecordingId>,
-    /// The last call that the agent has made in vain.
+    /// The agent's last unanswered outbound call.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub unanswered: Option<UnansweredCall>,
 }
 
-/// A party that an agent has called, for a talk or in one, and that has not answered.
+/// An agent's outbound call or consultation that was not answered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Unanswered")]
 pub struct UnansweredCall {
     pub call: CallId,
-    /// Why the party has not answered.
     pub cause: Cause,
-    /// Since when that is known.
+    /// When the attempt failed.
     pub at: TimeMs,
 }
 
-/// A case and a next call that an agent has begun to write, in a talk or in its wrap-up. They are written with the end
-/// of the talk, or when wrap-up ends without that.
+/// A case and a follow-up call that an agent has drafted during a call or its wrap-up. They are saved when the agent
+/// completes the call, or else when wrap-up ends.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "TalkDraft")]
 pub struct WrapUpDraft {
     pub call: CallId,
-    /// The case that is to be opened or changed.
+    /// The case to open or edit.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub case: Option<CaseChange>,
-    /// The next call with the customer.
+    /// The follow-up call with the customer.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub next: Option<NewTask>,
 }
 
 impl WrapUpDraft {
-    /// True if nothing is written there any more.
     pub fn is_empty(&self) -> bool {
         self.case.is_none() && self.next.is_none()
     }
 }
 
-/// The talk of an agent that ended last. An outcome and a note can still be given for it.
+/// An agent's most recently ended call, which can still be given an outcome and a note.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LastTalk {
     pub call: CallId,
-    /// The number at the other end, with its country code if it has one.
+    /// The remote party's number, with its country code if it has one.
     pub number: String,
-    /// The name that the other end gave; may be empty.
+    /// The remote party's display name; may be empty.
     pub name: String,
     pub queue: Option<QueueName>,
     pub customer: Option<CustomerId>,
     pub ended_at: TimeMs,
     /// The outcome that the agent has chosen, or [`crate::desktop::notes::NONE_GIVEN`].
     pub outcome: Option<String>,
-    /// When wrap-up ends, once no outcome is missing.
+    /// When wrap-up ends, provided that nothing required is missing.
     pub wraps_until: TimeMs,
-    /// The queue wants an outcome, and the agent has not chosen any: wrap-up goes on.
+    /// The queue requires an outcome and none is chosen yet, which extends wrap-up.
     pub awaits_outcome: bool,
-    /// Required customer fields that are neither set nor skipped: wrap-up goes on.
+    /// Required customer fields that are neither set nor skipped, which extend wrap-up.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub missing_fields: Vec<String>,
     /// The agent has written a note about it.
     pub has_note: bool,
-    /// The task of a campaign for which the agent had called.
+    /// The campaign task that the call was made for.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub task: Option<CallTask>,
-    /// The other end has proved the number, or was called there.
+    /// The remote number was authenticated, or we dialled it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_proven: bool,
     /// The client served, if it has its own outcomes, scripts or FAQ.
@@ -114,18 +110,18 @@ impl LastTalk {
     }
 }
 
-/// An agent's call for a supervisor.
+/// An agent's request for a supervisor's help.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "HelpWanted")]
 pub struct HelpRequest {
     pub at: TimeMs,
-    /// A sentence of the agent; may be empty.
+    /// The agent's message; may be empty.
     pub text: String,
     /// The queue of the agent's call, if there is one.
     pub queue: Option<QueueName>,
 }
 
-/// A message of a supervisor.
+/// A message from a supervisor to an agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Memo {
     pub at: TimeMs,

@@ -1,10 +1,10 @@
-//! Emergency calls: the methods of a call's rows that this domain uses.
+//! Emergency-specific methods of call rows.
 
 use crate::call::{CallRow, DesiredLegState, LegRole, LegRow};
 
 impl CallRow {
-    /// True for an emergency call that has to be dialled: nobody is rung for it, or another call was
-    /// ended so that it can be.
+    /// True for an emergency call that must be dialled: no leg is ringing for it, or another call was pre-empted to
+    /// free a channel.
     pub fn needs_emergency_dial(&self) -> bool {
         let rung =
             |leg: &LegRow| leg.role != LegRole::Caller && leg.is_live() && !matches!(leg.want, DesiredLegState::End(_));

@@ -6,7 +6,7 @@
 use crate::ids::{Extension, TrunkName};
 use crate::site::{RouteSpec, Site};
 
-/// A longer number may be a local one of the public network.
+/// A longer number may be a local PSTN number.
 const EXTENSION_DIGITS_MAX: usize = 6;
 
 /// Lower ranks are tried first.

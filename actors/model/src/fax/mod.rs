@@ -19,11 +19,11 @@ pub mod header {
     pub const CALL: &str = "call";
     /// Inbound: why pages may be missing.
     pub const PARTIAL: &str = "partial";
-    /// Outbound: the number as the dial plan takes it.
+    /// Outbound: the number in dial plan format.
     pub const DIAL: &str = "dial";
     /// Outbound: attempts that were answered and then failed.
     pub const FAILURES: &str = "failures";
-    /// Outbound: its calls that cost no attempt, as first call, count, strikes and calls that rang.
+    /// Outbound: the calls that did not count as attempts, encoded as first call, count, strikes and calls that rang.
     pub const REFUNDS: &str = "refunds";
     /// Outbound: present if an attempt left no result.
     pub const UNCONFIRMED: &str = "unconfirmed";
@@ -32,7 +32,7 @@ pub mod header {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaxCall {
     pub line: String,
-    /// What is sent; `None` when receiving.
+    /// The outbound attempt; `None` when receiving.
     pub attempt: Option<FaxAttempt>,
     /// The leg that ends at the modem; `None` while the recipient rings.
     pub leg: Option<LegId>,
@@ -70,7 +70,7 @@ pub enum FaxChange {
         /// `None` if every page was confirmed.
         error: Option<String>,
     },
-    /// A received fax needs no more e-mail.
+    /// A received fax no longer needs to be e-mailed.
     Mailed(InteractionId),
 }
 

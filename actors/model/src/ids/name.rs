@@ -1,7 +1,8 @@
-//! The text inside names such as extensions, queues and tenants.
+//! The string type behind names such as extensions, queues and tenants.
 //!
-//! Most tables are sorted by names, and each command searches them many times. So the beginning of a name is kept
-//! beside the pointer to its text, and nearly all comparisons end there. The order is that of the texts.
+//! Most tables are ordered by name, and each command searches them many times. A name's first bytes are therefore
+//! stored inline beside the pointer, which decides nearly all comparisons without a dereference. The order is that of
+//! `str`.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -13,10 +14,10 @@ use serde::{Serialize, Serializer, de};
 
 const HEAD_BYTES: usize = size_of::<u64>();
 
-/// A text that is cheap to clone and to compare.
+/// A string that is cheap to clone and compare.
 #[derive(Clone, Default)]
 pub(super) struct Name {
-    /// The first bytes of the text, the first one highest, filled up with zeros.
+    /// The first bytes of the text, big-endian and zero-padded.
     head: u64,
     text: Arc<str>,
 }
@@ -42,7 +43,7 @@ impl Ord for Name {
         self.head.cmp(&other.head).then_with(|| {
             let (own, others) = (self.text.len(), other.text.len());
             if own.min(others) <= HEAD_BYTES {
-                // The shorter text is the beginning of the other.
+                // The heads are equal, so the shorter text is a prefix of the other.
                 own.cmp(&others)
             } else {
                 self.text.cmp(&other.text)
@@ -87,7 +88,7 @@ impl<'de> Deserialize<'de> for Name {
     }
 }
 
-/// Reads a name without a `String` in between.
+/// Deserialises a name without an intermediate `String`.
 struct Text;
 
 impl Visitor<'_> for Text {

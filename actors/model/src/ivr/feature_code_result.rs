@@ -1,5 +1,5 @@
-//! The answer to a feature code: a tone that says whether it was carried out, and then in words what holds
-//! now. So agents need no screen.
+//! The audible result of a feature code: a success or failure tone, followed by an announcement of the new state, so
+//! that agents need no screen.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,17 +7,17 @@ use super::numerals::{Numerals, number, quantity};
 use super::speech::Language;
 use crate::call::ConfirmationTone;
 
-/// Digits of a number that are read out; the rest is left out.
+/// The most digits of a number that are announced.
 const DIGITS_MAX: usize = 20;
 
-/// A report to the phone that has dialled a code.
+/// The announcement played to the phone that dialled a feature code.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Report")]
 pub struct FeatureCodeReport {
     pub language: Language,
     /// The tone that comes first.
     pub result: ConfirmationTone,
-    /// The words after it, in order.
+    /// The phrases that follow the tone, in order.
     pub said: Vec<ReportPhrase>,
 }
 
@@ -34,7 +34,7 @@ impl FeatureCodeReport {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Said")]
 pub enum ReportPhrase {
-    /// The code is not possible now.
+    /// The feature code is not available now.
     Refused,
     NoAgent,
     SignedOut,
@@ -51,22 +51,22 @@ pub enum ReportPhrase {
     /// The name of an outcome follows.
     Outcome,
     HelpCalled,
-    /// There is no last caller who could be called again.
+    /// There is no last caller to call back.
     NoLastCaller,
-    /// So many callers wait for the agent.
+    /// The number of callers waiting for the agent.
     Waiting(u16),
-    /// The number of a forward follows.
+    /// The forwarding destination follows.
     ForwardsTo,
     ForwardEnded,
     ForwardsEnded,
-    /// The phone does not ring.
+    /// Do not disturb is on.
     Silent,
-    /// The phone rings again.
+    /// Do not disturb is off.
     Rings,
-    /// A name of the site. A voice speaks it, or else its place in the site is said.
+    /// A name from the site. It is spoken by TTS if available, or else announced by its position.
     Name {
         text: String,
-        /// Its place, from 1.
+        /// Its 1-based position in the site's list.
         place: u16,
     },
     /// A number, digit by digit.
@@ -74,13 +74,13 @@ pub enum ReportPhrase {
     FollowMe(bool),
     /// The business hours are closed.
     NightModeOn,
-    /// They are open.
+    /// The business hours are open.
     NightModeOff,
     /// The number of a parking slot follows.
     ParkingSlot,
 }
 
-/// The names of the recordings that say this.
+/// The names of the prompts that make up a phrase.
 pub fn report_prompts<'t>(language: impl Numerals<'t>, said: &ReportPhrase) -> Vec<&'t str> {
     let one = match said {
         ReportPhrase::Refused => "mail-refused",

@@ -1,11 +1,11 @@
-//! Leads a caller through the menus and flows of a site, as a pure state machine. Live calls use it
-//! (`ivr`), and so does `strowger flow test`.
+//! Runs a caller through a site's IVR menus and flows, as a pure state machine. Live calls (`ivr`) and `strowger flow
+//! test` both use it.
 //!
-//! Invariants: each prompt gets one answer, and an answer to an earlier prompt changes nothing; one
-//! answer causes a bounded number of steps; secret digits never come here, only whether they were right.
+//! Invariants: each prompt gets one answer, and a stale answer is ignored; an answer runs a bounded number of steps;
+//! secure digits never reach this module, only their verdict.
 //!
-//! A new kind of step is a variant of [`FlowStep`] and its arms here: in `follow` if it takes no time,
-//! else in [`ScriptRun::handle_input`] and [`ScriptRun::expected_input`].
+//! To add a step type, add a variant of [`FlowStep`] and handle it in `run_until_input` if it is instantaneous, or else
+//! in [`ScriptRun::handle_input`] and [`ScriptRun::expected_input`].
 
 pub mod bot;
 pub mod direct_dial;
@@ -37,17 +37,17 @@ use crate::time::TimeMs;
 pub struct ScriptRun {
     /// The menu or flow.
     pub script: Script,
-    /// The step of the flow, from 0; always 0 in a menu.
+    /// The 0-based step of the flow; always 0 in a menu.
     pub step: usize,
-    /// Number of the prompt that the caller hears, from 1 in each call. An answer names it.
+    /// The sequence number of the current prompt, from 1 in each call. Answers refer to it.
     pub prompt: u32,
-    /// How often this step was left without an answer that it takes.
+    /// Failed input attempts at this step.
     pub failed: u32,
-    /// Values by name: digits that the caller has typed, and texts that the site has set.
+    /// Flow variables: digits that the caller has entered, and values set by steps.
     pub values: BTreeMap<String, String>,
-    /// The menus and flows to which the caller can go back, the last one last.
+    /// The stack of menus and flows that the caller can go back to.
     pub before: Vec<Script>,
-    /// How far the caller has come at a step that records.
+    /// The caller's progress in a `record` step.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub take: RecordPhase,
     /// Attributes that steps have set, until they are moved to the call.
@@ -68,27 +68,26 @@ pub struct ScriptRun {
     /// How often this flow's variable target selected nothing.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub invalid_targets: u32,
-    /// The versions that canaries give this caller. Empty between commands.
+    /// The canary versions assigned to this caller. Empty between commands.
     #[serde(skip)]
     pub canaries: Vec<CanaryChoice>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MenuAnswer {
-    /// None: the prompt is over, and the time in which a key could be pressed, or something could be
-    /// looked up.
+    /// No input: the prompt ended, and the DTMF or lookup timeout expired.
     Silence,
     Key(DtmfDigit),
     Digits(String),
-    /// A secret code, of which nothing else is known.
+    /// The verdict on a secret code, without its digits.
     Code {
         is_right: bool,
     },
-    /// The values that were looked up for the caller, by name.
+    /// The values returned by a lookup, by name.
     Found(BTreeMap<String, String>),
-    /// The key is unknown where it was looked up.
+    /// The lookup found no match.
     Unknown,
-    /// Secret digits of which nobody could say whether they are right.
+    /// Secure digits that could not be verified.
     Unchecked,
 }
 
@@ -105,95 +104,94 @@ impl MenuAnswer {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ExpectedInput {
-    /// None: the caller only has to hear it.
+    /// No input; the prompt is only played.
     Nothing,
-    /// A single one.
+    /// A single digit.
     Key,
-    /// This single one, or none at all. Others change nothing, and are not kept for a later prompt.
+    /// Only this digit, or none. Others are discarded rather than buffered as type-ahead.
     Only(Option<DtmfDigit>),
     /// One of these digits; others are ignored.
     AnyOf(&'static str),
     /// A voicemail PIN, ended by # or a timeout.
     Pin(crate::voicemail::pin::PinEntry),
-    /// So many digits at most.
+    /// Up to this many digits.
     Digits(usize),
-    /// These digits, which are secret.
+    /// This secret code.
     Code(String),
-    /// Secret digits that are checked before anything is committed.
+    /// Digits that are verified before anything is committed.
     Secret(SecureDtmfPrompt),
-    /// Any: the site has changed, and does not have the question any more. They may be secret.
+    /// The site has changed and no longer has this prompt. Any digits are treated as secure DTMF.
     Outdated,
     /// An option or an extension.
     DirectDial(direct_dial::DirectDial),
-    /// None: something is looked up. Keys are kept for the next question.
+    /// A lookup is in progress. Digits are buffered for the next prompt.
     LookUp,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum IvrAction {
-    /// A prompt: [`ScriptRun::current_prompt`] says which.
+    /// Play [`ScriptRun::current_prompt`].
     Hears,
-    /// The answer to something that is looked up: [`ScriptRun::pending_lookup`] says what.
+    /// Perform [`ScriptRun::pending_lookup`].
     LooksUp,
-    /// A voice bot: [`ScriptRun::bot_step`] says which.
+    /// Connect the voice bot of [`ScriptRun::bot_step`].
     Bot,
-    /// The recording of the caller's own words: [`ScriptRun::take`] says how far that has come.
+    /// Record the caller; [`ScriptRun::record_phase`] has the progress.
     Speaks,
-    /// The caller leaves for this destination.
+    /// Leave the IVR for this destination.
     Leaves(Target),
-    /// The site ends the call.
     Ends,
-    /// The site has changed, and does not have this menu, flow or step any more.
+    /// The site has changed and no longer has this menu, flow or step.
     Gone,
 }
 
 /// The effect of an answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IvrTransition {
-    /// The keys as the record of the call names them; `None` if they chose nothing, or are secret.
+    /// The input as logged in the CDR; `None` if it selected nothing or is secret.
     pub chosen: Option<String>,
     pub next: IvrAction,
 }
 
-/// A caller's stay in a menu or flow, for the record of the call.
+/// A caller's session in a menu or flow, for the CDR.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MenuVisit {
     pub script: Script,
     pub party: LegRole,
     pub from: TimeMs,
-    /// When it left; `None` while it is there.
+    /// When the party left; `None` while still in it.
     pub to: Option<TimeMs>,
-    /// Its answers, in order, without secret ones.
+    /// The party's inputs in order, excluding secret ones.
     pub keys: Vec<String>,
-    /// It hears the messages of a mailbox there, and leaves none.
+    /// The party retrieved voicemail rather than leaving a message.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub collects: bool,
-    /// Its sessions with voice bots, in order.
+    /// The party's voice bot sessions, in order.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub bots: Vec<bot::BotSession>,
 }
 
-/// Which hours are open now.
+/// Returns whether the named business hours are open now.
 pub type IsOpen<'a> = &'a dyn Fn(&HoursName) -> bool;
 
-/// The part of a site at which a caller is.
+/// The menu or flow step that a caller is at.
 enum Present<'s> {
     Menu(&'s MenuSpec),
     Step(&'s FlowStep),
 }
 
-/// Why a caller is led on.
+/// What triggered a jump.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum By {
-    /// The caller has pressed a key.
+    /// The caller's DTMF input.
     Key,
-    /// The site leads there by itself.
+    /// The menu's or flow's own logic.
     Rule,
 }
 
 impl ScriptRun {
-    /// A caller comes to a menu or flow, and has heard so many prompts in this call before. `caller` is
-    /// the caller's number, if it is proven, and `data` what the call carries already.
+    /// Starts a menu or flow. `prompts_played` is the number of prompts so far in this call, `caller` the caller's
+    /// number if it is authenticated, and `data` the call's existing variables.
     pub fn begin(
         script: Script,
         (heard, caller, client): (u32, Option<String>, Option<ClientName>),
@@ -223,7 +221,7 @@ impl ScriptRun {
         (run, next)
     }
 
-    /// The site has changed what the caller hears: the menu or flow begins anew.
+    /// Restarts the menu or flow after a site change has affected the current prompt.
     pub fn restart(&mut self, site: &Site, is_open: IsOpen<'_>) -> IvrTransition {
         self.notice = None;
         self.begins_at(0);
@@ -231,7 +229,7 @@ impl ScriptRun {
         IvrTransition { chosen: None, next }
     }
 
-    /// The prompt that the caller hears now, and how long the exchange waits for a key behind it, ms.
+    /// The current prompt, and the DTMF timeout after it, ms.
     pub fn current_prompt<'s>(&self, site: &'s Site) -> Option<(&'s Prompt, u64)> {
         match self.present(site)? {
             Present::Menu(menu) => Some((&menu.prompt, menu.wait_ms)),
@@ -341,7 +339,7 @@ impl ScriptRun {
                     None => self.fail(menu.tries, &menu.otherwise, site, is_open),
                 }
             }
-            // The same question would get the same answer for a while.
+            // Do not retry: the check would keep failing for a while.
             Some(Present::Step(FlowStep::Ask(ask))) if *answer == MenuAnswer::Unchecked => {
                 self.lead(&ask.otherwise, By::Rule, site, is_open)
             }
@@ -371,13 +369,13 @@ impl ScriptRun {
             Some(Present::Step(FlowStep::Directory(step))) => {
                 return self.handle_directory_input(step, answer, (site, is_open));
             }
-            // It has been heard, or the site has changed meanwhile.
+            // Playback has finished, or the site has changed meanwhile.
             Some(Present::Step(_)) => self.pass(site, is_open),
         };
         IvrTransition { chosen, next }
     }
 
-    /// The values that the caller has typed or spoken, without those that were set or looked up.
+    /// The values that the caller has entered or recorded, excluding those set by steps or lookups.
     pub fn collected_values(&self, site: &Site) -> BTreeMap<String, String> {
         let steps = site.flows.values().flat_map(|flow| &flow.steps);
         let names = steps.filter_map(|step| match step {
@@ -411,7 +409,7 @@ impl ScriptRun {
                 let flow = site.flows.get(name)?;
                 flow.steps.get(self.step).map(Present::Step)
             }
-            // Callers leave menus and flows for it.
+            // These run outside the IVR.
             Script::Mailbox(_) | Script::Fax(_) => None,
         }
     }
@@ -423,19 +421,19 @@ impl ScriptRun {
         site.flows.get(name).map(|flow| flow.steps.as_slice()).unwrap_or_default()
     }
 
-    /// This step of a flow begins, or a menu.
+    /// Resets the per-step state, at a flow step or a menu.
     fn begins_at(&mut self, step: usize) {
         (self.step, self.failed, self.take) = (step, 0, RecordPhase::default());
         self.offered = None;
     }
 
-    /// The next step of the flow follows.
+    /// Continues with the flow's next step.
     fn pass(&mut self, site: &Site, is_open: IsOpen<'_>) -> IvrAction {
         self.begins_at(self.step + 1);
         self.follow(site, is_open)
     }
 
-    /// The caller has not given an answer that the menu or question takes.
+    /// Handles invalid or missing input: repeats the prompt, or goes to `otherwise` after `tries` attempts.
     fn fail(&mut self, tries: u32, otherwise: &IvrTarget, site: &Site, is_open: IsOpen<'_>) -> IvrAction {
         self.failed += 1;
         self.take = RecordPhase::default();
@@ -452,7 +450,7 @@ impl ScriptRun {
         }
     }
 
-    /// Goes where the site leads. Returns what comes next if that is no menu or flow.
+    /// Moves to `target`. Returns the resulting action if that leaves the IVR.
     fn leaves(&mut self, way: &IvrTarget, by: By) -> Option<IvrAction> {
         let script = match way {
             IvrTarget::To(Target::Script(script)) if script.is_ivr() => {
@@ -465,7 +463,7 @@ impl ScriptRun {
             IvrTarget::HangUp => return Some(IvrAction::Ends),
             IvrTarget::Repeat => None,
             IvrTarget::Back => match self.before.pop() {
-                // Without a key the caller would be led in a circle.
+                // With nowhere to go back to, an automatic jump would loop forever.
                 None if by == By::Rule => return Some(IvrAction::Ends),
                 before => before,
             },
@@ -478,7 +476,7 @@ impl ScriptRun {
         None
     }
 
-    /// Carries out the steps that take no time, up to the next prompt.
+    /// Runs instantaneous steps up to the next one that waits for input.
     fn follow(&mut self, site: &Site, is_open: IsOpen<'_>) -> IvrAction {
         for _ in 0..limits::SCRIPT_STEPS {
             let step = match self.present(site) {
@@ -494,7 +492,7 @@ impl ScriptRun {
                 FlowStep::LookUp(step) if self.lookup_request(step).is_some() => {
                     return self.stop(IvrAction::LooksUp);
                 }
-                // A value in the key is missing, such as the number of a caller who hides it.
+                // A variable in the key is unset, such as the number of an anonymous caller.
                 FlowStep::LookUp(step) => {
                     self.clear_lookup_values(site, &step.look_up);
                     Some(step.not_found_target())
@@ -544,7 +542,7 @@ impl ScriptRun {
         IvrAction::Ends
     }
 
-    /// The caller stays at this step until there is an answer.
+    /// Waits at this step for an answer.
     fn stop(&mut self, next: IvrAction) -> IvrAction {
         self.prompt = self.prompt.saturating_add(1);
         if self.prompt > limits::PROMPTS_PER_CALL {

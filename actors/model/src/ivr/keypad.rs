@@ -39,7 +39,7 @@ pub fn name_matches(name: &str, part: NamePart, digits: &str) -> bool {
 }
 
 fn variant_matches(name: &str, part: NamePart, digits: &str) -> bool {
-    // A remark such as "(Sales)" is no part of the name.
+    // A remark such as "(Sales)" is not part of the name.
     let name = name.split_once(" (").map_or(name, |(name, _)| name);
     let (first, last) = match name.split_once(',') {
         Some((last, first)) => (keyed_words(first), keyed_words(last)),
@@ -61,7 +61,7 @@ fn variant_matches(name: &str, part: NamePart, digits: &str) -> bool {
     (0..words.len()).any(|start| words[start..].concat().starts_with(digits))
 }
 
-/// Each word as digits.
+/// Converts each word to keypad digits.
 fn keyed_words(text: &str) -> Vec<String> {
     let digit =
         |letter: char| ('2'..='9').zip(KEYPAD).find_map(|(digit, letters)| letters.contains(letter).then_some(digit));

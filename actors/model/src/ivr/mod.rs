@@ -1,6 +1,6 @@
-//! Announcements, texts, and the keys people press.
+//! IVR: menus and flows, prompts, text-to-speech and DTMF input.
 
-// It uses types of calls, which are not there for clients of the interface.
+// It depends on call types, which are not available to API clients.
 pub mod feature_code_result;
 pub mod flow;
 pub mod keypad;

@@ -1,29 +1,29 @@
-//! Rules by which whole numbers are said, as data. Each language has them in its folder of words, in the file `rules`.
+//! Data-driven number spell-out rules. Each language has them in the `rules` file of its prompt directory.
 //!
-//! They are written like the rules for numbers of ICU (RBNF), of which whole numbers need only a part:
-//! `docs/operators/prompt-languages.md` describes it. The text of a rule names words, which the folder has as recordings or as texts.
+//! The syntax is the integer subset of ICU's rule-based number format (RBNF); see `docs/operators/prompt-languages.md`.
+//! A rule body names words, which the directory provides as recordings or as text.
 //!
-//! Invariant: a number is said or refused in bounded time, whatever the rules are.
+//! Invariant: spelling out a number succeeds or fails in bounded time, whatever the rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::limits;
 
-/// Stands between two words that are written as one, as in "einundzwanzig". It has no sound.
+/// Token that joins two words into a compound, as in "einundzwanzig". It has no audio.
 pub const JOINT: &str = "+";
 
-/// The rules for whole numbers. Their `-x` and `x.x` say the sign and the decimals of all values.
+/// The rule set for integers. Its `-x` and `x.x` rules supply the sign and decimals for all value kinds.
 pub const NUMBER: &str = "number";
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {what}")]
 pub struct NumberRuleError {
-    /// Its line, from 1.
+    /// 1-based line number.
     pub line: usize,
     pub what: String,
 }
 
-/// Named sets of rules, whose words stand in a text that lives for `'t`.
+/// Named rule sets that borrow their words from the source text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NumberRules<'t> {
     sets: BTreeMap<&'t str, Set<'t>>,
@@ -31,19 +31,19 @@ pub struct NumberRules<'t> {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Set<'t> {
-    /// The smallest number first.
+    /// Sorted by ascending base.
     rules: Vec<Rule<'t>>,
-    /// The rule `-x`.
+    /// The `-x` rule.
     below_zero: Option<Vec<Part<'t>>>,
-    /// The rule `x.x`.
+    /// The `x.x` rule.
     with_decimals: Option<Vec<Part<'t>>>,
 }
 
-/// Says the numbers from `base` up to that of the next rule.
+/// Covers the numbers from `base` up to the next rule's base.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Rule<'t> {
     base: u64,
-    /// A power of ten, unless the rule names another radix. It parts the number into quotient and remainder.
+    /// Splits the number into quotient and remainder. A power of ten, unless the rule specifies another radix.
     divisor: u64,
     line: usize,
     parts: Vec<Part<'t>>,
@@ -52,13 +52,13 @@ struct Rule<'t> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Part<'t> {
     Word(&'t str),
-    /// A number that the rules of this name say.
+    /// A substitution, spelled out by the named rule set.
     Number(Of, &'t str),
-    /// Left out if there is no remainder.
+    /// Omitted if the remainder is zero.
     Rest(Vec<Part<'t>>),
 }
 
-/// The number that a part of a rule says.
+/// The value that a substitution spells out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Of {
     Quotient,
@@ -118,26 +118,27 @@ impl<'t> NumberRules<'t> {
         self.sets.contains_key(set)
     }
 
-    /// The words of a number by the rules of this name; `None` if they do not say it. [`JOINT`] may stand between them.
+    /// Spells out a number with the named rule set; `None` if the rules do not cover it. The result may contain
+    /// [`JOINER`] tokens.
     pub fn spell_out(&self, set: &str, number: u64) -> Option<Vec<&'t str>> {
         let mut saying = Saying { rules: self, words: Vec::new(), steps: 0 };
         saying.add(set, number, 0)?;
         Some(saying.words)
     }
 
-    /// The words of a value below zero whose size has these words. `None` without a rule for that.
+    /// Applies the `-x` rule to a spelled-out magnitude; `None` if there is no such rule.
     pub fn spell_negative(&self, size: &[&'t str]) -> Option<Vec<&'t str>> {
         let rule = self.sets.get(NUMBER)?.below_zero.as_ref()?;
         filled(rule, &[], size)
     }
 
-    /// The words of a number with decimals. `None` without a rule for that.
+    /// Applies the `x.x` rule; `None` if there is no such rule.
     pub fn spell_decimal(&self, whole: &[&'t str], decimals: &[&'t str]) -> Option<Vec<&'t str>> {
         let rule = self.sets.get(NUMBER)?.with_decimals.as_ref()?;
         filled(rule, whole, decimals)
     }
 
-    /// All words to which the rules of this name can lead.
+    /// All words reachable from the named rule set.
     pub fn vocabulary(&self, set: &str) -> BTreeSet<&'t str> {
         let (mut words, mut seen, mut open) = (BTreeSet::new(), BTreeSet::new(), vec![set]);
         while let Some(name) = open.pop() {
@@ -156,13 +157,13 @@ impl<'t> NumberRules<'t> {
 }
 
 impl<'t> Set<'t> {
-    /// Reads a rule of the set with this name, in this line.
+    /// Parses a rule and adds it to this set.
     fn add(&mut self, rule: &'t str, (own, line): (&'t str, usize)) -> Result<(), String> {
         let (head, text) = match rule.split_once(':') {
             Some((head, text)) => (head.trim(), text),
             None => ("", rule),
         };
-        // ICU has such rules for numbers that it writes in digits. They are longer than any that is said here.
+        // ICU uses `#` patterns for numbers that it prints as digits, which exceed any number spoken here.
         if text.contains('#') {
             return Ok(());
         }
@@ -170,7 +171,7 @@ impl<'t> Set<'t> {
         match head {
             "-x" => self.below_zero = Some(parts),
             "x.x" => self.with_decimals = Some(parts),
-            // ICU has them for numbers that are no values here.
+            // ICU special rules that no supported value needs.
             "x,x" | "x.0" | "0.x" | "Inf" | "NaN" => {}
             _ => {
                 let last = self.rules.last().map(|rule| rule.base);
@@ -193,7 +194,7 @@ impl<'t> Set<'t> {
     }
 }
 
-/// The first number of a rule, and its radix.
+/// Parses a rule descriptor into its base and radix.
 fn base(head: &str) -> Option<(u64, u64)> {
     let (base, radix) = head.split_once('/').unwrap_or((head, "10"));
     let radix: u64 = radix.trim().replace(',', "").parse().ok()?;
@@ -201,7 +202,7 @@ fn base(head: &str) -> Option<(u64, u64)> {
     (radix > 1).then_some((base, radix))
 }
 
-/// The largest power of the radix that is not larger than the first number of a rule.
+/// The largest power of `radix` that does not exceed `base`.
 fn divisor(base: u64, radix: u64) -> u64 {
     let mut power: u64 = 1;
     while let Some(next) = power.checked_mul(radix).filter(|next| *next <= base) {
@@ -210,7 +211,7 @@ fn divisor(base: u64, radix: u64) -> u64 {
     power
 }
 
-/// The parts of the text of a rule. `<<` and `>>` stand for the rules `own`.
+/// Parses a rule body. `<<` and `>>` refer to `current_set`.
 fn parts<'t>(text: &'t str, own: &'t str) -> Result<Vec<Part<'t>>, String> {
     let mut parts = Vec::new();
     let mut rest = text;
@@ -240,8 +241,8 @@ fn parts<'t>(text: &'t str, own: &'t str) -> Result<Vec<Part<'t>>, String> {
     Ok(parts)
 }
 
-/// Adds the words between two numbers. ICU joins words by a soft hyphen, and keeps a blank at the beginning of a text by
-/// an apostrophe.
+/// Adds the literal words between two substitutions. ICU joins words with a soft hyphen, and preserves a leading space
+/// with an apostrophe.
 fn add_words<'t>(text: &'t str, parts: &mut Vec<Part<'t>>) {
     for (place, run) in text.split(['+', '\u{ad}']).enumerate() {
         if place > 0 {
@@ -253,7 +254,7 @@ fn add_words<'t>(text: &'t str, parts: &mut Vec<Part<'t>>) {
     }
 }
 
-/// The sets of rules that say numbers in these parts.
+/// The rule sets that these parts reference.
 fn sets_in<'t>(parts: &[Part<'t>]) -> Vec<&'t str> {
     let names = parts.iter().flat_map(|part| match part {
         Part::Word(_) => Vec::new(),
@@ -272,7 +273,7 @@ fn words_in<'t>(parts: &[Part<'t>]) -> Vec<&'t str> {
     words.collect()
 }
 
-/// The words of a rule with these in the place of `<<`, and these in the place of `>>`. `None` if there are too many.
+/// Expands a rule, replacing `<<` with `left` and `>>` with `right`. `None` if the result has too many words.
 fn filled<'t>(parts: &[Part<'t>], before: &[&'t str], behind: &[&'t str]) -> Option<Vec<&'t str>> {
     let mut words = Vec::new();
     for part in parts {
@@ -289,16 +290,16 @@ fn filled<'t>(parts: &[Part<'t>], before: &[&'t str], behind: &[&'t str]) -> Opt
     Some(words)
 }
 
-/// A number that is being said.
+/// State of one spell-out.
 struct Saying<'r, 't> {
     rules: &'r NumberRules<'t>,
     words: Vec<&'t str>,
-    /// Rules that were used, and their parts.
+    /// Rules and parts evaluated so far, to bound the work.
     steps: usize,
 }
 
 impl<'r, 't> Saying<'r, 't> {
-    /// Adds the words of a number. `None` if it cannot be said.
+    /// Appends a number's words; `None` if it cannot be spelled out.
     fn add(&mut self, set: &str, number: u64, depth: usize) -> Option<()> {
         let rule = self.rules.sets.get(set)?.rule(number)?;
         if depth > limits::RULE_DEPTH_MAX {
@@ -381,7 +382,7 @@ mod tests {
     fn rules_that_never_end_say_nothing() {
         assert_eq!(said("%number: 0: a =%b=;\n%b: 0: b =%number=;", 5), None);
         assert_eq!(said("%number: 5: five;", 4), None);
-        // Each of thirty sets says the number twice by the next one.
+        // Exponential expansion: each of thirty sets invokes the next one twice.
         let twice = (1..31).map(|next| format!("%s{}: 0: =%s{next}= =%s{next}=;\n", next - 1));
         let rules = format!("{}%s30: 0: x;\n%number: 0: =%s0=;", twice.collect::<String>());
         assert_eq!(said(&rules, 7), None);
@@ -389,7 +390,7 @@ mod tests {
 
     #[test]
     fn rules_with_very_many_words_say_nothing() {
-        // Twenty times a rule whose brackets have hundreds of words.
+        // Twenty calls to a rule with hundreds of words in its optional part.
         let (calls, words) = ("=%many= ".repeat(20), "x ".repeat(300));
         let rules = format!("%number: 0: {calls};\n%many: 10: 10[{words}];");
         assert!(said(&rules, 10).is_some());

@@ -1,16 +1,15 @@
-//! Whole numbers in recorded words, as people say them. Each language has its rules in its folder
-//! of words.
+//! Spells out integers as sequences of recorded prompts. Each language has its rules in its prompt directory.
 
 use std::sync::LazyLock;
 
 use super::number_rules::{JOINT, NUMBER, NumberRules};
 use super::speech::{Language, PromptToken};
 
-/// The largest number that can be said; for larger ones this is said.
+/// The largest speakable number; larger ones are clamped to it.
 pub const NUMBER_MAX: u64 = 999_999_999_999;
 
-/// The rules for a number before the thing it counts, where these differ: two of something have another word in
-/// Mandarin than the digit.
+/// The rule set for a number that precedes a noun, where that differs: in Mandarin, "two" of something is not the
+/// digit's word.
 pub const COUNT: &str = "count";
 
 static ENGLISH: LazyLock<NumberRules<'static>> =
@@ -46,7 +45,8 @@ impl<'t> Numerals<'t> for &NumberRules<'t> {
     }
 }
 
-/// The name of the rule set that says a number together with this noun, in languages with genders or several plurals.
+/// Name of the rule set that spells out a number together with this noun, for languages with genders or several plural
+/// forms.
 pub fn quantity_rules(plural: &str) -> String {
     format!("{COUNT}-{plural}")
 }
@@ -66,7 +66,7 @@ pub fn number<'t>(language: impl Numerals<'t>, n: u64) -> Vec<&'t str> {
     by_rules(language, NUMBER, n)
 }
 
-/// A number before the thing it counts.
+/// Spells out a number that precedes a noun.
 pub fn attributive<'t>(language: impl Numerals<'t>, n: u64) -> Vec<&'t str> {
     let has_others = language.rules().has_set(COUNT);
     by_rules(language, if has_others { COUNT } else { NUMBER }, n)

@@ -1,5 +1,4 @@
-//! Words in which values are said and that a site brings along: each language that has no recordings in the program
-//! needs some.
+//! Site-supplied prompts for speaking values, required for any language without built-in recordings.
 
 use std::collections::BTreeMap;
 
@@ -12,23 +11,23 @@ use crate::ids::BlobId;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "OwnWords")]
 pub struct CustomPromptSet {
-    /// The text of the rules, see [`NumberRules`].
+    /// Source text of the [`NumberRules`].
     pub rules: String,
-    /// The words, by their names in the rules.
+    /// Prompts, keyed by their names in the rules.
     pub words: BTreeMap<String, CustomPrompt>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "OwnWord")]
 pub struct CustomPrompt {
-    /// The word in writing.
+    /// The written form.
     pub text: String,
     pub sound: BlobId,
 }
 
 impl CustomPromptSet {
-    /// The names of the words of a value, with joints between some of them. `None` if one of them is missing or the
-    /// rules do not say such a value: then a voice has to read it.
+    /// The prompt names for a value, including joiners. `None` if a prompt is missing or the rules do not cover the
+    /// value, which then needs TTS.
     fn say(&self, kind: ValueKind, value: &str) -> Option<Vec<&str>> {
         let rules = NumberRules::parse(&self.rules).ok()?;
         let words = spell_out(&rules, kind, value)?;
@@ -36,14 +35,14 @@ impl CustomPromptSet {
         words.iter().all(is_known).then_some(words)
     }
 
-    /// The sounds of a value, in order. `None` if a voice has to read it.
+    /// The audio for a value, in playback order. `None` if it needs TTS.
     pub fn audio_for(&self, kind: ValueKind, value: &str) -> Option<Vec<BlobId>> {
         let words = self.say(kind, value)?.into_iter();
         let words = words.filter_map(|word| self.words.get(word));
         Some(words.map(|word| word.sound).collect())
     }
 
-    /// A value in writing. `None` if a voice has to read it.
+    /// The written form of a value. `None` if it needs TTS.
     pub fn spell_out(&self, kind: ValueKind, value: &str) -> Option<String> {
         let words = self.say(kind, value)?.into_iter();
         let texts = words.map(|name| match self.words.get(name) {
@@ -54,7 +53,7 @@ impl CustomPromptSet {
     }
 }
 
-/// Words in writing, with blanks between them. Around Chinese characters and where a [`JOINT`] stands there is none.
+/// Joins words with spaces, except at a [`JOINER`] or next to a Chinese character.
 pub fn join_words<'w>(words: impl IntoIterator<Item = &'w str>) -> String {
     let (mut text, mut is_joined) = (String::new(), true);
     for word in words {

@@ -1,7 +1,7 @@
-//! Announcements to callers, as words that are played one after the other.
+//! System announcements, played as sequences of prompts.
 //!
-//! An [`Announcement`] is stored in the call's row. Its words are the same on every node, because
-//! every node carries the same recordings.
+//! An [`Announcement`] is stored in the call row. It expands to the same prompts on every node, because all nodes ship
+//! the same recordings.
 
 use serde::{Deserialize, Serialize};
 
@@ -14,7 +14,7 @@ pub enum Language {
     En,
     /// Mandarin.
     Zh,
-    /// That of a site's prompt pack, by its code: two or three letters, padded with zero. Feature level 2.
+    /// The language of a site's prompt pack: a two- or three-letter code, zero-padded. Feature level 2.
     Pack([u8; 3]),
 }
 
@@ -22,7 +22,7 @@ impl Language {
     /// The built-in languages.
     pub const ALL: [Self; 2] = [Self::En, Self::Zh];
 
-    /// The code of a built-in language. For a prompt pack it is that of the fallback, English; see [`Self::code`].
+    /// The code of a built-in language. A prompt pack yields its fallback, English; see [`Self::code`].
     pub fn as_str(self) -> &'static str {
         match self {
             Self::En | Self::Pack(_) => "en",
@@ -30,7 +30,7 @@ impl Language {
         }
     }
 
-    /// Its code in the site file.
+    /// The language code used in the site file.
     pub fn code(self) -> String {
         match self {
             Self::En | Self::Zh => self.as_str().to_owned(),
@@ -52,20 +52,20 @@ impl Language {
     }
 }
 
-/// A key of a telephone, as its character: `0` to `9`, `*`, `#`, `A` to `D`.
+/// A DTMF digit, stored as its character: `0` to `9`, `*`, `#`, `A` to `D`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename = "Key")]
 pub struct DtmfDigit(u8);
 
 impl Default for DtmfDigit {
-    /// The key `0`.
+    /// The digit `0`.
     fn default() -> Self {
         Self(b'0')
     }
 }
 
 impl DtmfDigit {
-    /// The key with this character; letters in either case.
+    /// Parses a digit, ignoring case.
     pub fn parse(c: char) -> Option<Self> {
         let c = c.to_ascii_uppercase();
         let known = c.is_ascii_digit() || matches!(c, '*' | '#' | 'A'..='D');
@@ -83,13 +83,13 @@ impl DtmfDigit {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Announcement {
-    /// The caller's place in the queue, and the keys that work there.
+    /// The caller's queue position and the available DTMF options.
     Waiting(QueueAnnouncement),
-    /// The caller's place is kept, and the exchange will call back.
+    /// Confirms a callback request; the caller keeps their queue position.
     CallbackKept,
-    /// To an agent: the caller left while the agent answered.
+    /// To an agent: the caller hung up while the agent was answering.
     CallerLeft,
-    /// Nobody is there at this time.
+    /// Outside opening hours.
     Closed,
     /// The chosen target failed, and the menu follows.
     TargetFailed(CallFailure),
@@ -103,15 +103,15 @@ pub enum Announcement {
     DirectoryNoMatch,
     /// The caller skipped the last match.
     DirectoryNoMore,
-    /// Before a conference room: the PIN is to be typed.
+    /// Prompts for a conference PIN.
     PinAsked,
-    /// The last PIN was wrong, and another one is to be typed. The number of wrong ones tells it from those before.
+    /// Wrong PIN; prompts again. The failure count distinguishes it from the previous prompt.
     PinWrong(u32),
     PinRefused,
     RoomFull,
-    /// No node that is up has the sound that was to be played.
+    /// No live node has the requested audio.
     SoundMissing,
-    /// To an agent who has heard a message: its caller is not called back.
+    /// To an agent after a voicemail preview: its caller will not be called back.
     NotCalled,
     /// To the callee of an abandoned call.
     NoAgent,
@@ -119,10 +119,10 @@ pub enum Announcement {
     OptOutOffer,
     /// The opt-out is stored.
     OptedOut,
-    /// To an outside number: which digits accept and decline the call.
+    /// To an external number: the digits that accept and decline the call.
     ConfirmCall,
     EchoIntro,
-    /// The PIN prompt of a room where only moderators have one.
+    /// The PIN prompt of a conference where only moderators have one.
     ModeratorPinAsked,
     /// The conference waits for a moderator.
     RoomWaiting,
@@ -132,22 +132,22 @@ pub enum Announcement {
     Unmuted,
     /// All but the moderators are muted.
     AllMuted,
-    /// They may speak again.
+    /// Reverses `AllMuted`.
     AllUnmuted,
-    /// A moderator has removed the listener.
+    /// A moderator has removed the participant.
     RemovedFromRoom,
     /// The last moderator has left, which ends the conference.
     RoomEnded,
 }
 
 impl Announcement {
-    /// True if the caller is asked for a PIN. Only the PIN counts then, not the end of the question.
+    /// True for PIN prompts, where the call waits for the PIN and not for the end of playback.
     pub fn is_pin_prompt(&self) -> bool {
         matches!(self, Self::PinAsked | Self::ModeratorPinAsked | Self::PinWrong(_))
     }
 }
 
-/// Why a call could not be connected, as far as the caller is told.
+/// Why a call could not be connected, as announced to the caller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CallFailure {
     /// The target is busy or declined.
@@ -177,19 +177,18 @@ impl CallFailure {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-// The description of encodings knows it by this name.
+// The encoding schema refers to this type by its serde name.
 #[serde(rename = "Standing")]
 pub struct QueueAnnouncement {
-    /// The caller's place, from 1; `None` where places are not told.
+    /// The 1-based queue position; `None` if positions are not announced.
     pub position: Option<u16>,
-    /// The estimated wait in whole minutes, 0 for less than one; `None` where it is not told or not
-    /// known.
+    /// The estimated wait in whole minutes, 0 for less than one; `None` if unknown or not announced.
     pub wait_min: Option<u16>,
-    /// The key that takes a callback.
+    /// The digit that requests a callback.
     pub callback: Option<DtmfDigit>,
-    /// The key that plays adverts.
+    /// The digit that plays adverts.
     pub advert: Option<DtmfDigit>,
-    /// The key that leaves the queue.
+    /// The digit that leaves the queue.
     pub exit: Option<DtmfDigit>,
 }
 
@@ -207,7 +206,7 @@ pub fn announcement_prompts<'t>(language: impl Numerals<'t>, announcement: &Anno
         Announcement::Waiting(content) => waiting_words(language, content),
         Announcement::CallbackKept => vec!["callback-kept"],
         Announcement::CallerLeft => vec!["caller-left"],
-        // The first words are often lost while the user lifts the phone.
+        // Repeated, because the first words are often lost while the user lifts the phone.
         Announcement::ConfirmCall => vec!["confirm-call"; 3],
         Announcement::Closed => vec!["closed"],
         Announcement::TargetFailed(failure) => vec![failure.prompt()],
@@ -259,7 +258,7 @@ fn waiting_words<'t>(language: impl Numerals<'t>, content: &QueueAnnouncement) -
     }
     let choices = [(content.callback, "for-callback"), (content.advert, "for-adverts"), (content.exit, "to-leave")];
     for (key, what) in choices {
-        // Keys without a digit have no recording: such a choice is left to the greeting.
+        // `*`, `#` and `A` to `D` have no recording, so the greeting has to announce such an option.
         if let Some(digit) = key.and_then(DtmfDigit::digit) {
             words.push("press");
             words.extend(number(language, digit));

@@ -1,7 +1,7 @@
-//! Texts that the exchange speaks, with values in them.
+//! TTS templates with variables.
 //!
-//! The parts that never change are spoken when a site is applied. As a caller hears the text, the values
-//! are put between them, in recorded words where there are some.
+//! Static parts are synthesised when a site is applied. Variables are inserted at playback, using recorded prompts
+//! where available.
 
 use std::collections::BTreeMap;
 
@@ -14,10 +14,10 @@ use crate::ids::BlobId;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TextSpec {
     pub voice: Option<String>,
-    /// The language of its recorded words; `None` if there are none in its language.
+    /// The language of the built-in prompts; `None` if there are none for the text's language.
     pub language: Option<Language>,
-    /// The language of the site's own words in which the values are said, such as `de`. Without it, `language` has their
-    /// words, or a voice reads them.
+    /// The language of the site's custom prompt set for values, such as `de`. Without it, values use the built-in
+    /// prompts of `language`, or TTS.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub own_words: Option<String>,
     pub parts: Vec<TextPart>,
@@ -25,29 +25,28 @@ pub struct TextSpec {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TextPart {
-    /// Words that are always the same.
+    /// Static text.
     Fixed {
-        /// As the site writes them.
+        /// As written in the site file.
         words: String,
-        /// Their sound; `None` if these are only blanks and signs.
+        /// The synthesised audio; `None` if the text is only whitespace and punctuation.
         sound: Option<BlobId>,
     },
-    /// A value of the call.
+    /// A call variable.
     Value {
         name: String,
-        /// How it is said.
         kind: ValueKind,
     },
 }
 
-/// A text as one caller hears it.
+/// A template rendered for one call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SpokenText {
     pub voice: Option<String>,
-    /// The language of its recorded words; `None` if there are none in its language.
+    /// The language of the built-in prompts; `None` if there are none for the text's language.
     pub language: Option<Language>,
-    /// The language of the site's own words in which the values are said, such as `de`. Without it, `language` has their
-    /// words, or a voice reads them.
+    /// The language of the site's custom prompt set for values, such as `de`. Without it, values use the built-in
+    /// prompts of `language`, or TTS.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub own_words: Option<String>,
     pub parts: Vec<SpokenPart>,
@@ -75,7 +74,7 @@ impl TextSpec {
         })
     }
 
-    /// The text as a caller with these values hears it. Nothing stands for a value that was not set.
+    /// Renders the template with these variables. Unset variables are omitted.
     pub fn render(&self, values: &BTreeMap<String, String>) -> SpokenText {
         let parts = self.parts.iter().filter_map(|part| match part {
             TextPart::Fixed { sound, .. } => sound.map(SpokenPart::Sound),

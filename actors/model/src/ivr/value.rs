@@ -1,6 +1,6 @@
-//! Values of calls as people say them: numbers, money, dates, times and digits, in recorded words.
+//! Spells out call variables with recorded prompts: numbers, money, dates, times and digits.
 //!
-//! A value of another form than expected is read letter by letter, so that the caller hears all of it.
+//! A malformed value is read character by character, so that the caller still hears all of it.
 
 use std::collections::BTreeMap;
 
@@ -12,25 +12,24 @@ use super::numerals::{NUMBER_MAX, built_in_rules};
 use super::speech::{Language, PromptToken};
 use crate::{limits, named_enum};
 
-/// How a value is said.
+/// How a value is spoken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ValueKind {
-    /// As a text. If it has digits only, these are read one by one.
+    /// As text. A purely numeric value is read digit by digit.
     Text,
-    /// Digit by digit, and letter by letter.
+    /// Character by character.
     Digits,
     Number,
-    /// As an amount of money: in its own currency if it names one, or else in this one, or else in that of
-    /// the language.
+    /// As money. The currency is the one in the value, else this one, else the language's default.
     Money(Option<Currency>),
     /// Month and day of a date such as `2026-12-24`.
     Date,
-    /// A time of the day, such as `15:30`.
+    /// A time of day, such as `15:30`.
     Time,
 }
 
 impl ValueKind {
-    /// The words of the site file, with their meanings.
+    /// The keywords in the site file.
     pub const WORDS: [(&'static str, Self); 9] = [
         ("text", Self::Text),
         ("digits", Self::Digits),
@@ -50,7 +49,7 @@ impl ValueKind {
 }
 
 named_enum! {
-    /// A currency whose words are recorded, named after its number rules.
+    /// A currency with recorded prompts, named after its rule set.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     pub enum Currency {
         Usd = "usd",
@@ -59,7 +58,7 @@ named_enum! {
     }
 }
 
-/// How amounts name their currency.
+/// Currency symbols and codes recognised in amounts.
 const SIGNS: [(&str, Currency); 10] = [
     ("US$", Currency::Usd),
     ("$", Currency::Usd),
@@ -78,15 +77,15 @@ const LETTERS: [PromptToken; 26] = [
     "x", "y", "z",
 ];
 
-/// The rules for dates: the 24th of December is the number 1224.
+/// The rule set for dates: 24 December is the number 1224.
 const DATE: &str = "date";
-/// The rules for times: half past three in the afternoon is the number 1530.
+/// The rule set for times: 15:30 is the number 1530.
 const TIME: &str = "time";
-/// The rules for amounts that name no currency. Amounts count in hundredths.
+/// The rule set for amounts without a currency. Amounts are in hundredths.
 const MONEY: &str = "money";
 
 impl ValueKind {
-    /// The names of the rules that such values need.
+    /// The rule sets that this kind requires.
     pub fn required_rules(self) -> &'static [&'static str] {
         match self {
             Self::Text | Self::Digits => &[],
@@ -100,8 +99,8 @@ impl ValueKind {
         }
     }
 
-    /// The names of further rules for them: an amount may name another currency than its text. Without these rules, a
-    /// voice reads it.
+    /// Optional rule sets: an amount may carry a different currency from its template. Without the matching set, TTS
+    /// reads it.
     pub fn optional_rules(self) -> &'static [&'static str] {
         match self {
             Self::Money(_) => &["usd", "eur", "cny"],
@@ -110,15 +109,15 @@ impl ValueKind {
     }
 }
 
-/// The words of a value. `None` for a text, which only a voice can say.
+/// The prompts for a value. `None` for free text, which needs TTS.
 pub fn value_prompts(language: Language, kind: ValueKind, value: &str) -> Option<Vec<PromptToken>> {
     let rules = built_in_rules(language);
     let said = spell_out(rules, kind, value);
     said.or_else(|| (kind != ValueKind::Text).then(|| letters(rules, value)))
 }
 
-/// The words of a value by rules that may be anybody's, with joints between some of them. `None` for a text, for a value
-/// of another form, and for one that these rules do not say.
+/// Spells out a value with possibly untrusted rules; the result may contain joiners. `None` for free text, a malformed
+/// value, or one that the rules do not cover.
 pub fn spell_out<'t>(rules: &NumberRules<'t>, kind: ValueKind, value: &str) -> Option<Vec<&'t str>> {
     let value = value.trim();
     match kind {
@@ -131,8 +130,8 @@ pub fn spell_out<'t>(rules: &NumberRules<'t>, kind: ValueKind, value: &str) -> O
     }
 }
 
-/// A value as a voice gets it whose language has no recorded words. Such a voice reads numbers and amounts by itself.
-/// Nearly all these languages write a comma before decimals.
+/// Formats a value for TTS in a language without recorded prompts. The TTS engine reads numbers and amounts itself.
+/// Nearly all such languages use a decimal comma.
 pub fn format_for_tts(kind: ValueKind, value: &str) -> String {
     let value = value.trim();
     let said = match kind {
@@ -141,7 +140,7 @@ pub fn format_for_tts(kind: ValueKind, value: &str) -> String {
         ValueKind::Money(usual) => money_in_figures(value, usual),
         ValueKind::Text | ValueKind::Digits | ValueKind::Date | ValueKind::Time => None,
     };
-    // The voice would read `4711` as one large number.
+    // TTS would read `4711` as one large number.
     said.unwrap_or_else(|| {
         let signs = value.chars().filter(|one| one.is_alphanumeric());
         signs.map(String::from).collect::<Vec<_>>().join(" ")
@@ -176,7 +175,7 @@ fn money_in_figures(text: &str, usual: Option<Currency>) -> Option<String> {
     })
 }
 
-/// Reads digits and letters one by one; other signs are left out, and so is the end of a value with very many.
+/// Spells out digits and letters one by one. Other characters are skipped, and a very long value is truncated.
 fn letters<'t>(rules: &NumberRules<'t>, value: &str) -> Vec<&'t str> {
     let mut words: Vec<&'t str> = Vec::new();
     let mut digits: BTreeMap<u32, Vec<&'t str>> = BTreeMap::new();
@@ -185,7 +184,7 @@ fn letters<'t>(rules: &NumberRules<'t>, value: &str) -> Vec<&'t str> {
             break;
         }
         if let Some(digit) = one.to_digit(10) {
-            // Rules that anybody may have written are asked once for each digit.
+            // The rules are untrusted and may be expensive, so evaluate them once per distinct digit.
             let say = || rules.spell_out(NUMBER, digit.into()).unwrap_or_default();
             words.extend(digits.entry(digit).or_insert_with(say).iter().copied());
         } else {
@@ -197,7 +196,7 @@ fn letters<'t>(rules: &NumberRules<'t>, value: &str) -> Vec<&'t str> {
     words
 }
 
-/// Takes the minus from the front of a number. True if there is one.
+/// Strips a leading minus sign. The flag is true if there was one.
 pub(crate) fn split_sign(text: &str) -> (bool, &str) {
     match text.strip_prefix(['-', '−']) {
         Some(rest) => (true, rest.trim_start()),
@@ -205,11 +204,11 @@ pub(crate) fn split_sign(text: &str) -> (bool, &str) {
     }
 }
 
-/// The whole part and the decimals of a number such as `1,234.50` or `12,5`.
+/// Splits a number such as `1,234.50` or `12,5` into its integer part and decimals.
 pub(crate) fn parse_decimal(text: &str) -> Option<(u64, &str)> {
     let (whole, decimals) = match (text.split_once('.'), text.rsplit_once(',')) {
         (Some(parts), _) => parts,
-        // Half of the world writes 12,50 for 12.50; behind a comma between thousands there are three digits.
+        // Accept a decimal comma (12,50). A thousands separator is always followed by three digits.
         (None, Some((whole, decimals))) if decimals.len() < 3 => (whole, decimals),
         (None, _) => (text, ""),
     };
@@ -234,7 +233,7 @@ fn number_words<'t>(rules: &NumberRules<'t>, text: &str) -> Option<Vec<&'t str>>
     Some(words)
 }
 
-/// An amount without the name of its currency, and that currency if it names one.
+/// Splits an amount into its number and its currency, if any.
 pub(crate) fn split_currency(text: &str) -> (&str, Option<Currency>) {
     let named = SIGNS.into_iter().find_map(|(sign, currency)| {
         let rest = text.strip_prefix(sign).or(text.strip_suffix(sign))?;
@@ -246,7 +245,7 @@ pub(crate) fn split_currency(text: &str) -> (&str, Option<Currency>) {
 fn money<'t>(rules: &NumberRules<'t>, text: &str, usual: Option<Currency>) -> Option<Vec<&'t str>> {
     let (before, text) = split_sign(text);
     let (amount, named) = split_currency(text);
-    // Some write "$-5", others "-$5".
+    // Accept both "$-5" and "-$5".
     let (behind, amount) = split_sign(amount);
     let (whole, decimals) = parse_decimal(amount)?;
     let cents: u64 = format!("{decimals:0<2.2}").parse().ok()?;
@@ -258,11 +257,11 @@ fn money<'t>(rules: &NumberRules<'t>, text: &str, usual: Option<Currency>) -> Op
     Some(words)
 }
 
-/// The day that a date such as `2026-12-24` or `2026/12/24 15:30` names.
+/// Parses the date in a value such as `2026-12-24` or `2026/12/24 15:30`.
 pub(crate) fn parse_date(text: &str) -> Option<Date> {
     let mut parts = text.split(['T', ' ']).next()?.split(['-', '/']);
     let (year, month, day) = (parts.next()?, parts.next()?, parts.next()?);
-    // Other orders of the three are not the same everywhere.
+    // Any other field order is locale-dependent.
     let is_year_first = year.len() == 4 && parts.next().is_none();
     let date = Date::new(year.parse().ok()?, month.parse().ok()?, day.parse().ok()?);
     date.ok().filter(|_| is_year_first)

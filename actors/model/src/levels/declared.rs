@@ -1,5 +1,8 @@
 //! The feature level of every stored variant, and of fields from level 3 on. A test compares these lists with the
 //! recorded listings, so nothing can be added to a sealed level.
+//!
+//! Types, fields and variants appear under their stored (serde) names, which are frozen and may differ from the Rust
+//! names.
 
 /// Fields added to a type of an earlier level, as `("Struct.field", 3)` or `("Enum::Variant.field", 3)`.
 pub(super) const FIELDS: &[(&str, u32)] = &[

@@ -4,25 +4,25 @@ use strowger_types::backoff::Backoff;
 
 pub const BREAKER_FAILURES: usize = 3;
 
-/// Failed items that a breaker remembers; the oldest is dropped.
+/// Failed items that a breaker tracks; the oldest is dropped.
 pub const BREAKER_STREAK: usize = 32;
 
 /// Consecutive identical callee results that open a breaker. If 70% of a list is dead, one call in 4,000 ends such a run.
 pub const IDENTICAL_RESULTS: usize = 20;
 
-/// The same for ring timeouts, which are the usual result of many lists.
+/// Consecutive ring timeouts that open a breaker. Higher, because no answer is the normal result on many lists.
 pub const IDENTICAL_NO_ANSWERS: usize = 100;
 
-/// Callee results that a breaker remembers; the oldest is dropped.
+/// Callee results that a breaker tracks; the oldest is dropped.
 pub const BREAKER_RESULTS: usize = 128;
 
 /// A bot session has succeeded once it has lasted this long after the first response, ms.
 pub const BOT_PROOF_MS: u64 = 20_000;
 
-/// The delay before a bot is probed, by failed trial calls. Each of them disturbs a callee.
+/// The delay before a bot is probed, by the number of failed trial calls. Each of them rings a callee.
 pub const TRIAL_BACKOFF: Backoff = Backoff::from_secs(2, 300);
 
-/// The delay before a probe, by failed probes.
+/// The delay before a probe, by the number of failed probes.
 pub const PROBE_BACKOFF: Backoff = Backoff::from_secs(2, 30);
 
 /// A probe may ring an agent, so a long outage stretches the delay to a tenth of its age, up to this, ms.
@@ -49,7 +49,8 @@ pub const CPS_OUT_WAIT_MS: u64 = 10_000;
 /// Held work is checked again after this time at the latest, ms.
 pub const DIAL_RECHECK_MS: u64 = 2_000;
 
-/// Ringing proves a trunk after this time, since some carriers send 180 before they route a call, ms.
+/// Ringing counts as proof of a healthy trunk only after this time, since some carriers send 180 before they route a
+/// call, ms.
 pub const RINGING_PROOF_MS: u64 = 1_000;
 
 /// A call that is rejected within this time and without an 18x has not rung, ms.
@@ -58,7 +59,7 @@ pub const INSTANT_REJECTION_MS: u64 = 2_000;
 /// A call that lasts this long without an answer has timed out, ms.
 pub const NO_PROGRESS_MS: u64 = 14_000;
 
-/// The delay before a refunded item is redialled, by earlier refunds.
+/// The delay before a refunded item is redialled, by the number of earlier refunds.
 pub const REFUND_BACKOFF: Backoff = Backoff::from_secs(1, 30);
 
 /// Refunds of an item that fails alone, without other calls to compare it with. Then it spends an attempt.
@@ -67,10 +68,10 @@ pub const LONE_REFUNDS: u32 = 20;
 /// Further failures that cost an item an attempt once the trunk has accepted other calls.
 pub const STRIKES: u32 = 2;
 
-/// The same if the breaker has opened since the item first failed: the carrier may be flapping.
+/// Replaces [`STRIKES`] if the breaker has opened since the item first failed: the carrier may be flapping.
 pub const STRIKES_AFTER_OUTAGE: u32 = 6;
 
-/// An item's refunds of calls that may have disturbed the callee. Further ones spend attempts.
+/// An item's refunds of calls that may have rung the callee. Further ones spend attempts.
 pub const RUNG_REFUNDS: u32 = 3;
 
 /// A callback or fax that was lost with its node is redialled after this time, ms.

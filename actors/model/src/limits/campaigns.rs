@@ -2,14 +2,14 @@
 
 use super::DAY_MS;
 
-/// Tasks that are looked at when an agent wants the next one. Those that cannot be called now are put off, so that
-/// the next request gets further.
+/// Tasks scanned when an agent requests the next one. Those not callable now are deferred, so that the next request
+/// makes progress.
 pub const TASKS_LOOKED_AT: usize = 100;
 
-/// Tasks in one command of an import or a rule; others follow with the next one.
+/// Tasks per command of an import or rule; the rest follow in the next one.
 pub const TASKS_PER_COMMAND: usize = 100;
 
-/// Opt-outs in one command; others follow with the next one.
+/// Opt-outs per command; the rest follow in the next one.
 pub const OPT_OUTS_PER_COMMAND: usize = 100;
 
 /// Open leads and tasks of one campaign; further ones are refused. They take only disk space.
@@ -39,7 +39,7 @@ pub const LEAD_RENEWAL_MS: u64 = 30 * 86_400_000;
 /// A number's newest tasks, in all campaigns, among which an import looks for the same lead.
 pub const LEAD_HISTORY: usize = 500;
 
-/// Leads in one step of a recycle, expiry or deletion: so few that call control does not wait.
+/// Leads per step of a recycle, expiry or deletion: few enough not to stall call control.
 pub const LEADS_PER_STEP: usize = 128;
 
 /// The interval of those steps, ms.
@@ -48,32 +48,28 @@ pub const LIST_STEP_MS: u64 = 40;
 /// Open tasks of one campaign below feature level 3.
 pub const TASKS_PER_CAMPAIGN: u64 = 1_000_000;
 
-/// Attempts of one task, whatever the customer and the agents agree on. Then it is done, so that nobody is called
-/// for ever.
+/// Hard cap on a task's attempts, including agreed callbacks, so that no customer is called indefinitely.
 pub const TASK_ATTEMPTS: usize = 20;
 
-/// Tasks of one number or customer that are looked at, the newest first: for the calls of a day, and to find
-/// another one for the same customer.
+/// A number's or customer's newest tasks that are scanned to count daily attempts and to find duplicates.
 pub const TASKS_OF_ONE: usize = 30;
 
-/// How long a task waits for the agent who has promised to call, ms. Then others may call too.
+/// How long a task stays reserved for the agent who promised to call, ms.
 pub const TASK_KEPT_MS: u64 = 3_600_000;
 
-/// A task whose customer could not be dialled, because no line was free or no route leads there, is tried again
-/// after so long, ms.
+/// Retry delay of a task that could not be dialled for lack of a free channel or a route, ms.
 pub const TASK_REST_MS: u64 = 600_000;
 
-/// How far ahead a customer and an agent may agree on a time, ms: two years.
+/// How far ahead a task can be scheduled, ms: two years.
 pub const TASK_AHEAD_MS: u64 = 2 * 366 * DAY_MS;
 
-/// Bytes of the reason of a task or an opt-out, and of the consent; longer ones are refused.
+/// Maximum length of the reason for a task or opt-out, and of the consent text.
 pub const TASK_TEXT_BYTES: usize = 500;
 
-/// Days for which ended tasks are kept at least, also where call records are kept for less: somebody may complain
-/// about a call weeks later.
+/// Minimum retention of finished tasks, even if CDR retention is shorter: complaints can arrive weeks after a call.
 pub const TASKS_DAYS: u32 = 90;
 
-/// Calls in a row that the exchange has given to an agent whose phone was not answered. Then the agent is paused.
+/// Consecutive dialler calls that an agent may miss before being paused.
 pub const PACED_CALLS_MISSED: u32 = 3;
 
 /// The window of `attempts_per_week`, ms.
@@ -86,7 +82,7 @@ pub const ATTEMPTS_PER_WEEK_MAX: u64 = 100;
 pub const COMPLIANCE_DAYS: u32 = 30;
 
 /// No surplus call starts this close to the end of a period, ms: longer than a call can ring and clear. It could be
-/// abandoned in the next period, which has no allowance yet.
+/// abandoned in the next period, which has no abandon budget yet.
 pub const PERIOD_GUARD_MS: u64 = 120_000;
 
 /// A callee hears an agent or the abandon message within this time of answering, ms.
@@ -104,7 +100,7 @@ pub const AMD_TIMEOUT_MS: u64 = 5_000;
 /// The pause by which AMD recognises a person, plus jitter, ms. It counts towards the wait for an agent.
 pub const AMD_PAUSE_MS: u64 = 750;
 
-/// A machine that talks for longer than this gets no message, ms.
+/// An answering machine with a longer greeting gets no message, ms.
 pub const AMD_GREETING_MS: u64 = 60_000;
 
 /// How much unused time an agentless campaign may catch up on in one round, ms.
@@ -131,7 +127,7 @@ pub const PROMPT_ANSWER_MS: u64 = 1_000;
 /// The DTMF timeout after the opt-out offer, ms.
 pub const OPT_OUT_WAIT_MS: u64 = 5_000;
 
-/// For so long after an abandoned call, the callee's other tasks need a reserved agent too, ms.
+/// For this long after an abandoned call, the callee's other tasks need a reserved agent too, ms.
 pub const RESERVED_REDIAL_MS: u64 = 3 * DAY_MS;
 
 /// Surplus calls, and calls with a reserved agent, in one pacing command; more follow with the next one.

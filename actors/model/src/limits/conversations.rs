@@ -43,7 +43,7 @@ pub const SNOOZE_MS_MAX: u64 = 366 * super::DAY_MS;
 pub const MERGED_MESSAGES: u32 = 200;
 /// Conversations that can be merged into one, whose row lists them.
 pub const MERGED_CONVERSATIONS: usize = 50;
-/// Conversations beyond that limit that replies may reopen.
+/// Conversations beyond [`OPEN_CONVERSATIONS`] that replies may reopen.
 pub const REOPENED_CONVERSATIONS: usize = 2_000;
 /// Open conversations at which a mailbox's existing mail stops being queued, which leaves room for new mail.
 pub const BACKLOG_CONVERSATIONS: usize = OPEN_CONVERSATIONS / 2;
@@ -53,7 +53,7 @@ pub const OUTBOX_MESSAGES: u64 = 100_000;
 pub const CONVERSATION_BATCH: usize = 64;
 /// How often a command alternates between assigning calls and conversations.
 pub const CONVERSATION_ROUNDS: usize = 3;
-/// The delay before a command that continues such work.
+/// The delay before the command that continues a batch.
 pub const CONVERSATION_BATCH_MS: u64 = 20;
 /// An agent who missed or declined a conversation is not offered it again for this long.
 pub const REOFFER_MS: u64 = 30_000;

@@ -2,118 +2,111 @@
 
 use super::DAY_MS;
 
-/// Bytes of a customer's id; a longer one is refused.
+/// Maximum length of a customer id.
 pub const CUSTOMER_ID_BYTES: usize = 64;
 
-/// Bytes of a customer's name, tier, tag or name of a field; a longer one is refused.
+/// Maximum length of a customer's name, tier, tag or field name.
 pub const CUSTOMER_NAME_BYTES: usize = 256;
 
-/// Numbers outside by which the customer at an extension is looked for; further ones are passed over.
+/// External numbers used to look up the customer at an extension; further ones are ignored.
 pub const KNOWN_AS: usize = 4;
 
-/// Places in a customer's name from which on it is found: words, and Chinese characters. Behind the last one it
-/// is not looked for.
+/// Indexed offsets in a customer's name, one per word or Chinese character. The rest of the name is not searchable.
 pub const CUSTOMER_NAME_STARTS: usize = 16;
 
-/// Bytes of the text of one field; a longer one is refused.
+/// Maximum length of a field value.
 pub const CUSTOMER_FIELD_BYTES: usize = 1_024;
 
-/// Numbers of one customer; more are refused.
+/// Maximum phone numbers per customer.
 pub const CUSTOMER_NUMBERS: usize = 16;
 
-/// Tags of one customer; more are refused.
+/// Maximum tags per customer.
 pub const CUSTOMER_TAGS: usize = 32;
 
-/// Fields of one customer; more are refused.
+/// Maximum fields per customer.
 pub const CUSTOMER_FIELDS: usize = 64;
 
-/// Bytes of all texts of one customer; more are refused, so that a card is read at once.
+/// Maximum total text per customer, so that a screen pop loads quickly.
 pub const CUSTOMER_BYTES: usize = 8_192;
 
-/// Former versions kept of each customer and record; with a further one, the oldest goes.
+/// Previous versions retained per customer and record; the oldest is evicted.
 pub const VERSIONS_KEPT: u64 = 50;
 
-/// Records removed by one command that removes their customer, each with its versions; the next command removes
-/// more.
+/// Records, with their versions, removed per command when their customer is deleted; the rest follow in later commands.
 pub const RECORDS_REMOVED: usize = 10;
 
-/// Records of each kind, and contacts, of which rules and formulas know: the newest of a customer. Older ones are
-/// as if they were not there.
+/// A customer's newest contacts, and newest records of each kind, that rules and formulas can see. Older ones are
+/// ignored.
 pub const FACTS: usize = 1_000;
 
-/// The longest time that a kind of case may give, ms.
+/// Maximum SLA of a case type, ms.
 pub const CASE_TERM_MS: u64 = 400 * DAY_MS;
 
-/// Steps of a kind of case; more are refused.
+/// Maximum steps of a case type.
 pub const CASE_STEPS: usize = 32;
 
 /// Actions of a case type. The site file is refused beyond that.
 pub const CASE_ACTIONS: usize = 64;
 
-/// Entries in a case's action log. The oldest finished one makes room.
+/// Entries in a case's action log. The oldest finished one is evicted.
 pub const CASE_ACTION_LOG: usize = 100;
 
-/// Bytes of the subject of a case; a longer one is refused.
+/// Maximum length of a case subject.
 pub const CASE_SUBJECT_BYTES: usize = 256;
 
-/// Bytes of all notes on one case. A further one is refused, so that none gets lost.
+/// Total size of a case's notes. A further note is rejected, so that none is lost to eviction.
 pub const CASE_NOTES_BYTES: usize = 32_768;
 
-/// Calls that a case names; with a further one, the second goes. The first one is how it began.
+/// Calls linked to a case. The second oldest is evicted, since the first shows how the case began.
 pub const CASE_CALLS: usize = 50;
 
-/// Cases that one command looks at because their time has come, or their owner has left; the next tick looks at more.
+/// Cases processed per command because they are due or their owner was removed; the rest follow with the next tick.
 pub const CASES_AT_ONCE: usize = 64;
 
-/// Open cases of a customer that are looked at when the customer calls: those with the earliest dates.
+/// Open cases checked when a customer calls, earliest due date first.
 pub const CASES_OF_CALLER: usize = 16;
 
-/// Letters of a text that is kept as the value of a customer; the rest is cut.
+/// Characters of text stored as a customer's derived value; the rest is truncated.
 pub const WORTH_LETTERS: usize = 100;
 
-/// Customers whose standing one command changes when all are sorted anew; a larger one is refused. That takes less
-/// than 5 ms.
+/// Maximum customers updated per re-segmentation command, which then takes less than 5 ms.
 pub const SORTED_AT_ONCE: usize = 200;
 
-/// Customers looked at for one number of a caller. If more have this number, the first by id are
-/// candidates.
+/// Candidate customers for a caller's number. If more share it, those with the lowest ids are used.
 pub const CUSTOMERS_PER_NUMBER: usize = 16;
 
-/// Rows of one import command; a larger one is refused. Bounds how long call control
-/// waits behind it.
+/// Maximum rows per import command. Bounds the delay to call control.
 pub const IMPORT_ROWS: usize = 500;
 
-/// Refused lines kept of one import; further ones are only counted.
+/// Rejected lines stored per import; further ones are only counted.
 pub const IMPORT_REJECTS: u64 = 10_000;
 
-/// Columns of a file or of the source of a periodic copy; one with more is refused.
+/// Maximum columns of an import file or CRM sync source.
 pub const IMPORT_COLUMNS: usize = CUSTOMER_FIELDS + 8;
 
-/// Bytes of an import's id, and of why a line was refused; longer ones are cut or refused.
+/// Length of an import id or a rejection reason; longer ones are rejected or truncated.
 pub const IMPORT_TEXT_BYTES: usize = 256;
 
-/// Imports kept per tenant; a new one takes the place of the one unchanged longest.
+/// Imports retained per tenant; the least recently updated is evicted.
 pub const IMPORTS_KEPT: usize = 32;
 
-/// Customers who were merged into one, one after the other; a further one is refused.
+/// Maximum customers that can be merged into one over time.
 pub const MERGED_INTO_ONE: usize = 30;
 
-/// Contacts, records, cases and tasks that one command takes over from a merged customer; the next tick takes over
-/// more. That takes less than 5 ms.
+/// Contacts, records, cases and tasks moved from a merged customer per command, which takes less than 5 ms. The rest
+/// follow with the next tick.
 pub const MERGED_AT_ONCE: usize = 50;
 
-/// The newest leads of a customer among which the one is looked for about which a talk is.
+/// A customer's newest leads that are scanned for the one that a call is about.
 pub const LEADS_LOOKED: usize = 20;
 
-/// After this time without an opening, the count of a usual question may be forgotten: the site may have the question no
-/// longer.
+/// An FAQ's view counter may be pruned after this long without a view, since the site may no longer have the FAQ.
 pub const FAQ_KEPT_MS: u64 = 400 * super::DAY_MS;
 
-/// Such counts that are looked at when a question is opened for the first time. So there are hardly ever more than those
-/// of one year.
+/// Counters checked for pruning when an FAQ is first opened. This keeps the table to about a year's worth.
 pub const FAQS_LOOKED: usize = 8;
 
-/// Contacts removed by one command that removes a customer; the next command removes more.
+/// Contacts removed per command when a customer is deleted; the rest follow in later commands.
 pub const INTERACTIONS_REMOVED: usize = 1_000;
 
 /// How long an import can be undone, ms. Then its journal is deleted.
@@ -125,10 +118,10 @@ pub const IMPORT_RETRY_MS: u64 = 3_600_000;
 /// Changes that one tick reverts while calls are live, whose commands wait for it.
 pub const UNDO_ROWS: u64 = 100;
 
-/// The same without calls.
+/// Changes that one tick reverts while no call is live.
 pub const UNDO_IDLE_ROWS: u64 = 500;
 
-/// The interval of those ticks, ms.
+/// The interval between undo ticks, ms.
 pub const UNDO_PAUSE_MS: u64 = 25;
 
 /// How often an undo checks whether pending erasures have finished, ms.

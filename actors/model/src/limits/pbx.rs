@@ -1,6 +1,6 @@
 //! Limits of paging, the blocklist, outage mode and call duration.
 
-/// Members of a paging group; more are refused. Each costs an INVITE and an RTP stream at once.
+/// Maximum members of a paging group. Each costs a concurrent INVITE and RTP stream.
 pub const PAGE_MEMBERS: usize = 100;
 
 /// How long a page waits for slow phones before it starts, ms.
@@ -67,5 +67,5 @@ pub const DTMF_PAUSE_MS: u64 = 500;
 /// The DTMF that a call may have queued, ms; more is rejected.
 pub const DTMF_BACKLOG_MS: u64 = 60_000;
 
-/// A sequence stays in its call for this long after its end, in case the owner lags, ms.
+/// A DTMF sequence stays in its call row for this long after it ends, in case the owner lags, ms.
 pub const DTMF_KEPT_MS: u64 = 5_000;

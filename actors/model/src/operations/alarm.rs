@@ -12,8 +12,8 @@ pub struct AcknowledgementRow {
     pub code: String,
     /// The name of the token; set when it is applied.
     pub by: String,
-    /// Faults that begin later are not covered.
+    /// Alarms raised later are not covered.
     pub at: TimeMs,
-    /// Fingerprints of the covered faults. Their subjects may be personal data.
+    /// Fingerprints of the covered alarms, whose subjects may be personal data.
     pub faults: BTreeSet<u64>,
 }

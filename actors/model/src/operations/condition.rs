@@ -1,8 +1,7 @@
-//! Conditions: faults that a node reports about itself, so that every node shows the same alarms.
+//! Alarms that a node reports about itself, replicated so that every node shows the same list.
 //!
-//! A node reports its whole list, and only when the list has changed. The list is bounded and
-//! begins anew when the node restarts. While the node is down its list stays, since it usually says
-//! why.
+//! A node reports its whole list, and only when it has changed. The list is bounded and is reset when the node
+//! restarts. It is retained while the node is down, since it usually explains the outage.
 
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
@@ -14,16 +13,16 @@ use crate::time::TimeMs;
 pub const CONNECTOR_DOWN: &str = "SW0810";
 /// The code of a node whose media threads are near their CPU limit.
 pub const MEDIA_CPU: &str = "SW0725";
-/// The key with which that condition holds back campaign calls. Older logs have another, and replay unchanged.
+/// The alarm key that throttles campaign calls. Older logs use a different key, so they replay unchanged.
 pub const MEDIA_CPU_KEY: &str = "media CPU";
 
 named_enum! {
-    /// How bad something is. Mildest first.
+    /// Alarm severity, in ascending order.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum Severity {
         /// No call is affected yet.
         Warning = "warning",
-        /// Somebody cannot call, or the next fault will have that effect.
+        /// Calls are affected, or will be after one more failure.
         Critical = "critical",
     }
 }
@@ -31,26 +30,26 @@ named_enum! {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Condition")]
 pub struct NodeAlarm {
-    /// Its code, such as `SW0107`; each has a page in `docs/errors`.
+    /// The error code, such as `SW0107`; each has a page in `docs/errors`.
     pub code: String,
-    /// The thing it is about, such as an address; tells conditions of one code apart.
+    /// The subject, such as an address. Distinguishes alarms with the same code.
     pub key: String,
     pub severity: Severity,
-    /// The fault, in words.
+    /// A description of the problem.
     pub what: String,
     /// The next step for an operator.
     pub next: String,
-    /// Since when: the log's time of the first entry that reported it.
+    /// Log time of the first entry that reported the alarm.
     pub since: TimeMs,
 }
 
 impl NodeAlarm {
-    /// True when both are about the same thing, whatever they say of it.
+    /// True if both have the same code and subject, regardless of their text.
     pub fn has_same_key(&self, other: &Self) -> bool {
         self.code == other.code && self.key == other.key
     }
 
-    /// The same with texts that are not longer than a row may hold.
+    /// Truncates all texts to the stored length.
     #[must_use]
     pub fn truncated(mut self) -> Self {
         for text in [&mut self.code, &mut self.key, &mut self.what, &mut self.next] {

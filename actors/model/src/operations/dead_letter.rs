@@ -42,7 +42,7 @@ impl Delivery {
 /// A rejected message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeadLetterRow {
-    /// Rises with the log.
+    /// Increases with the log index.
     pub id: u64,
     pub tenant: TenantId,
     pub delivery: Delivery,
@@ -50,7 +50,7 @@ pub struct DeadLetterRow {
     pub reason: String,
     /// Time of the first rejection.
     pub at: TimeMs,
-    /// The webhook's sender is to try again.
+    /// Queued for redelivery by the webhook sender.
     pub is_resending: bool,
 }
 

@@ -1,4 +1,4 @@
-//! Events: a record of changes in log order, for operators and programs that watch.
+//! Events: state changes in log order, for operators and API clients.
 
 use serde::{Deserialize, Serialize};
 
@@ -38,11 +38,11 @@ impl<T: Into<Self>> From<Option<T>> for Value {
 /// An event as stored, under the key (log index, position) big-endian.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EventRow {
-    /// Time of the commit.
+    /// Commit time.
     pub at: TimeMs,
-    /// Such as `call.arrived`.
+    /// The event type, such as `call.arrived`.
     pub kind: String,
-    /// Id of the thing it is about.
+    /// Id of the affected entity.
     pub entity: String,
     pub fields: Vec<(String, Value)>,
 }

@@ -34,14 +34,14 @@ pub struct KeyedStep {
     pub request: KeyedRequest,
     /// Unique within the request, and the same in its retries.
     pub id: u64,
-    /// What a retry needs to resume after this step.
+    /// The state from which a retry resumes after this step.
     pub checkpoint: Option<SealedPayload>,
 }
 
 /// Completes a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyedResponse {
-    /// Whose quota the key counts against.
+    /// The author whose quota the key counts against.
     pub author: Author,
     pub request: KeyedRequest,
     /// How many steps the response accounts for.
@@ -56,7 +56,7 @@ pub struct KeyedResponse {
 pub struct JournalledStep {
     /// [`KeyedStep::id`].
     pub id: u64,
-    /// `None` once the person whom it named is erased.
+    /// `None` once the person it referred to has been erased.
     pub reply: Option<Reply>,
 }
 
@@ -74,7 +74,7 @@ pub struct IdempotencyRow {
     pub request: KeyedRequest,
     /// The commands that were accepted.
     pub steps: Vec<JournalledStep>,
-    /// That of the latest step.
+    /// The checkpoint of the latest step.
     pub checkpoint: Option<SealedPayload>,
     /// The HTTP status, once the request is complete.
     pub status: Option<u16>,

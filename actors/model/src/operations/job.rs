@@ -1,6 +1,6 @@
 //! Job rows: the attempts, claims and dead letters of work that leaves the cluster.
 //!
-//! Pending work stays in its source, such as the event log. A job that succeeds at once needs no row.
+//! Pending work stays in its source, such as the event log. A job that succeeds on its first attempt needs no row.
 
 use std::fmt;
 
@@ -23,11 +23,10 @@ pub const MAIL_TARGET: &str = "mail";
 pub const DELETIONS_TARGET: &str = "deletions";
 /// The error of a job that cannot be retried. Rules compare stored rows with this text.
 pub const EXPIRED: &str = "its content expired or was deleted before delivery";
-/// The error of a job whose target has left the site. Rules compare stored rows with this text.
+/// The error of a job whose target was removed from the site. Rules compare stored rows with this text.
 pub const TARGET_REMOVED: &str = "its target was removed from the site configuration";
 
 strowger_types::named_enum! {
-    /// What a job does.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum JobKind {
         /// Posts an event.
@@ -115,7 +114,7 @@ impl QueueId {
         format!("{self}\0").into_bytes()
     }
 
-    /// Open rows are kept apart, so that the runner never reads over dead letters.
+    /// Open rows have their own key range, so that the runner never scans dead letters.
     pub(crate) fn row_key(&self, is_open: bool, item: &str) -> Vec<u8> {
         format!("{self}\0{}{item}", u8::from(is_open)).into_bytes()
     }
@@ -134,13 +133,13 @@ pub struct Job {
     pub item: String,
     /// The id of the call or other object that it is about; empty for an event.
     pub entity: String,
-    /// The jobs of a lane run one at a time, in the order of their items.
+    /// The jobs of a partition run one at a time, in the order of their items.
     pub lane: Option<u64>,
     pub attempts: u32,
 }
 
 impl Job {
-    /// A job without an order.
+    /// A job without ordering constraints.
     pub fn new(item: impl ToString, entity: impl ToString) -> Self {
         Self { item: item.to_string(), entity: entity.to_string(), lane: None, attempts: 0 }
     }
@@ -150,24 +149,24 @@ impl Job {
         Self { lane: Some(lane), ..self }
     }
 
-    /// The delivery of an event. Its lane has few bits, because the entity may identify a person.
+    /// The delivery of an event. Its partition has few bits, because the entity may identify a person.
     pub fn for_event((index, part): (u64, u32), event: &EventRow) -> Self {
         let [high, low, ..] = *blake3::hash(event.entity.as_bytes()).as_bytes();
         Self::new(format!("{index:012x}.{part:05x}"), "").in_lane(u16::from_be_bytes([high, low]).into())
     }
 
-    /// The position of that event.
+    /// The event position of a [`Self::for_event`] job.
     pub fn event_position(&self) -> Option<(u64, u32)> {
         let (index, part) = self.item.split_once('.')?;
         u64::from_str_radix(index, 16).ok().zip(u32::from_str_radix(part, 16).ok())
     }
 
-    /// A CRM write-back, in the lane of its customer.
+    /// A CRM write-back, in the partition of its customer.
     pub fn for_write_back(number: u64, row: &WriteBack) -> Self {
         Self::new(format!("{number:016x}"), row.call).in_lane(row.party & 0xffff)
     }
 
-    /// The number of that write-back.
+    /// The outbox number of a [`Self::for_write_back`] job.
     pub fn write_back_number(&self) -> Option<u64> {
         u64::from_str_radix(&self.item, 16).ok()
     }
@@ -210,7 +209,7 @@ pub struct JobRow {
     /// The start of its retention period.
     pub created_at: TimeMs,
     pub updated_at: TimeMs,
-    /// It has left its source, so only this row remembers it.
+    /// The job has been removed from its source, so this row is its only record.
     pub is_detached: bool,
     /// A copy of a webhook's event, because the event log is retained for only a day.
     pub event: Option<EventRow>,
@@ -247,13 +246,13 @@ pub struct JobQueueRow {
     pub id: QueueId,
     /// Its failed and unknown jobs.
     pub dead_letters: u64,
-    /// Since when it has had any.
+    /// When the dead-letter count last became non-zero.
     pub since: TimeMs,
     /// The log index at which `apply` last queued a row that the runner does not know.
     pub queued_index: u64,
     /// The log index of an operator's last retry or discard, which ends the runner's delays.
     pub probe_index: u64,
-    /// It has pending jobs, but its target has left the site.
+    /// It has pending jobs, but its target was removed from the site.
     pub is_orphaned: bool,
     /// The key after which the retention sweep continues.
     pub swept_to: Option<Vec<u8>>,
@@ -261,12 +260,12 @@ pub struct JobQueueRow {
     pub removed_webhook: Option<RemovedWebhook>,
 }
 
-/// The backlog of a webhook that has left the site.
+/// The backlog of a webhook that was removed from the site.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RemovedWebhook {
     /// Its last settings.
     pub spec: WebhookSpec,
-    /// The position of the last event that has been dealt with.
+    /// The position of the last processed event.
     pub after: (u64, u32),
     /// The log index of the removal.
     pub until: u64,
@@ -278,7 +277,7 @@ pub enum JobChange {
     Record(JobStatus),
     /// From the runner: this item is done.
     Done(String),
-    /// From an operator: queues these jobs at once, and probes the provider.
+    /// From an operator: queues these jobs immediately, and probes the provider.
     Retry(Vec<Job>),
     /// From an operator: drops these jobs.
     Discard(Vec<Job>),

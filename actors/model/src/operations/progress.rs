@@ -1,5 +1,5 @@
-//! Duties that one node carries out for all: reports that are written, and events that are sent to
-//! other programs. The state notes how far each has come, so that another node can go on.
+//! Cluster-wide jobs that run on one node: scheduled reports and webhook delivery. Their cursors are replicated, so
+//! that another node can resume after a failover.
 
 use std::fmt;
 
@@ -8,13 +8,12 @@ use serde::{Deserialize, Serialize};
 use crate::ids::{NodeId, ReportName, TenantId, WebhookName};
 use crate::site::Site;
 
-/// Such a duty.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename = "Duty")]
 pub enum ClusterJob {
-    /// Writing a report of the site.
+    /// Generates a scheduled report.
     Report(ReportName),
-    /// Sending events to an address of the site.
+    /// Delivers events to a webhook.
     Webhook(WebhookName),
 }
 
@@ -27,19 +26,19 @@ impl fmt::Display for ClusterJob {
     }
 }
 
-/// How far a duty has come.
+/// A job's progress.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "ProgressRow")]
 pub struct JobCursor {
     pub tenant: TenantId,
     pub duty: ClusterJob,
-    /// Of a report: the end of the last period, ms since 1970. Of a webhook: the log index of the
-    /// last event that needs no more sending.
+    /// For a report, the end of the last completed period, in Unix ms. For a webhook, the log index of the last
+    /// processed event.
     pub done: u64,
-    /// Of a webhook: the place of that event within its entry.
+    /// For a webhook, that event's position within its log entry.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub part: u32,
-    /// The node that has brought it so far; 0 if none has done anything yet.
+    /// The node that last advanced the cursor; 0 if none has.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub node: NodeId,
 }

@@ -28,11 +28,11 @@ pub struct Removal {
 /// A row that is retained for a rollback.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RemovedRow {
-    /// Its id; ids rise with the log.
+    /// Increases with the log index.
     pub id: u64,
     pub tenant: TenantId,
     pub removal: Removal,
-    /// The row as it was.
+    /// The row at the time of removal.
     pub content: RemovedContent,
 }
 
@@ -44,7 +44,7 @@ pub enum RemovedContent {
     Forwarding(ForwardingRow),
     /// An extension's fraud counters and emergency callback period.
     Usage(UsageRow),
-    /// A provisioned phone, with its sealed password.
+    /// A provisioned phone, with its encrypted password.
     Phone(PhoneRow, Option<Vec<u8>>),
     /// A token of an agent or client.
     Token(TokenRow),
@@ -76,7 +76,7 @@ impl RemovedContent {
         }
     }
 
-    /// True if those objects are the ones that had their names in site `version`.
+    /// True if the owners' names still refer to the same objects as in site `version`.
     pub fn has_holder_in(&self, tenures: &Tenures, version: u64) -> bool {
         let resumes = |kind: NameKind, name: &str| tenures.resumes(kind, name, version, |term| term.holder);
         let has = |extension: &Extension| resumes(NameKind::Extension, extension.as_str());

@@ -1,6 +1,7 @@
 //! Outbound work that is held after a restore, because the old cluster may have done it since the backup.
 //!
-//! Queued messages and faxes need no hold: `Refounded` gives them the status `unknown`, and only a user resends them.
+//! Queued messages and faxes need no hold: `Command::Restored` gives them the status `unknown`, and only a user resends
+//! them.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -34,7 +35,7 @@ impl fmt::Display for HeldWork {
     }
 }
 
-/// What is held since the last restore. It returns to the default when the last item is released.
+/// The work held since the last restore. Resets to the default when the last item is released.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RestoreHold {
     pub at: TimeMs,
@@ -76,7 +77,7 @@ impl RestoreHold {
 /// A change of the hold. Items that are not held are ignored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RestoreHoldChange {
-    /// Holds whatever could be repeated by a restore at this time.
+    /// Holds all work that a restore at this time could repeat.
     Begin(TimeMs),
     /// Lets these items continue with their backlog.
     Resume(Vec<HeldWork>),

@@ -1,11 +1,11 @@
-//! Outbound campaigns: the methods of a call's rows that this domain uses.
+//! [`CallRow`] methods for outbound campaigns.
 
 use crate::call::{CallRow, LegRow};
 use crate::ids::{CampaignName, TenantKey};
 use crate::outbound::compliance::PredictiveCallStatus;
 
 impl CallRow {
-    /// How it counts for the abandon limit.
+    /// The call's status for the abandon limit.
     pub fn pacing_result(&self) -> Option<PredictiveCallStatus> {
         self.task.as_ref()?.fate
     }
@@ -14,7 +14,7 @@ impl CallRow {
         Some((self.tenant.clone(), self.task.as_ref()?.campaign.clone()))
     }
 
-    /// True while a customer is called for a campaign and has not answered.
+    /// True while a campaign call is dialling the customer and is unanswered.
     pub fn is_dialling_task(&self) -> bool {
         self.task.is_some() && self.answered_at.is_none() && self.transfers.is_empty() && self.callee().is_none()
     }
@@ -24,7 +24,7 @@ impl CallRow {
         (self.task.is_some() || self.is_customer_first()) && self.from.extension.is_none()
     }
 
-    /// The callee of such a call, once answered; also a customer who waits for the originating extension.
+    /// The callee of an unattended call, once answered; also a customer waiting for the originating extension.
     pub fn callee(&self) -> Option<&LegRow> {
         self.caller()
             .filter(|leg| (self.is_unattended() || self.is_customer_leg(leg)) && leg.answered_at.is_some() && !leg.late)

@@ -1,4 +1,4 @@
-//! Campaigns at work: whether they are paused, their figures, and how far their rules have looked at customers.
+//! Campaign runtime state: pause flag, statistics and the progress of the selection rule's customer scan.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,21 +9,21 @@ use crate::outbound::response::{ResponseCounts, Throttle};
 use crate::outbound::task::{Task, TaskState};
 use crate::time::TimeMs;
 
-/// The tasks of a campaign by their present states. Ended ones count on when their rows are deleted by age.
+/// A campaign's tasks by state. Finished tasks still count after retention has deleted their rows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TaskCounts {
-    /// Nobody has called yet.
+    /// Not attempted yet.
     pub due: u64,
-    /// An agent is calling.
+    /// Call in progress.
     pub dialling: u64,
-    /// Somebody will call again.
+    /// Waiting for a retry.
     pub again: u64,
-    /// Nobody will call again.
+    /// Finished.
     pub done: u64,
-    /// The customer does not want to be called.
+    /// Closed as do-not-call.
     pub never: u64,
-    /// Tasks in any of these states in which an agent has talked with the customer.
+    /// Tasks in any state whose customer has spoken to an agent.
     pub reached: u64,
 }
 
@@ -49,7 +49,7 @@ impl TaskCounts {
         self.reached = self.reached.saturating_sub(u64::from(task.is_reached));
     }
 
-    /// Tasks that are open.
+    /// The number of open tasks.
     pub fn remaining(&self) -> u64 {
         self.due + self.dialling + self.again
     }
@@ -59,20 +59,19 @@ impl TaskCounts {
     }
 }
 
-/// A look at all customers for those who are to be called. A node works it out in portions, and another one goes
-/// on with it if that node dies.
+/// A scan of all customers against the campaign's selection rule. One node runs it in batches, and another resumes it
+/// after a failover.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[serde(rename = "Round")]
 pub struct ListScan {
     pub begun_at: TimeMs,
     pub ended_at: Option<TimeMs>,
-    /// The last customer who was looked at.
+    /// The last customer scanned.
     pub after: Option<CustomerId>,
-    /// Customers looked at so far.
     pub looked_at: u64,
     pub made: u64,
-    /// The rule, as its text.
+    /// The rule's source text.
     pub rule: String,
 }
 
@@ -80,26 +79,26 @@ pub struct ListScan {
 pub struct CampaignRow {
     pub tenant: TenantId,
     pub name: CampaignName,
-    /// Nobody gets its tasks until somebody resumes it.
+    /// No tasks are assigned until it is resumed.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_paused: bool,
-    /// The agents of its queue have left it for inbound calls.
+    /// Call blending has moved its agents to inbound calls.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_blended: bool,
-    /// The calls that campaigns with the same agents owe it, in millionths.
+    /// Its fair-share credit against campaigns with the same agents, in millionths of a call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub credit: i64,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub dialer: DialerState,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub counts: TaskCounts,
-    /// The day of the last call, as a number that rises.
+    /// Day number of the last call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub day: u32,
     /// Calls on that day.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub calls: u32,
-    /// The last look at all customers; `None` if there was none.
+    /// The latest customer scan, if any.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub round: Option<ListScan>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -128,7 +127,7 @@ impl CampaignRow {
         (self.day, self.calls) = (day, self.calls_on(day).saturating_add(1));
     }
 
-    /// Counts a call of this day no more, because the customer was not dialled.
+    /// Reverts [`Self::count_call`] when the customer was not dialled after all.
     pub fn uncount_call(&mut self, day: u32) {
         if self.day == day {
             self.calls = self.calls.saturating_sub(1);

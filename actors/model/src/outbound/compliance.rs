@@ -23,7 +23,7 @@ pub enum PredictiveCallStatus {
     /// A surplus call that no person is known to have answered.
     Ringing,
     Machine,
-    /// The callee has answered, and has heard neither an agent nor the message in time.
+    /// The callee has answered, but neither an agent nor the abandon message has started in time.
     Waiting,
     /// An agent was connected in time.
     Connected,
@@ -31,7 +31,7 @@ pub enum PredictiveCallStatus {
     Abandoned,
 }
 
-/// The replicated state of a campaign's predictive dialer. Days are those of the site's time zone, since 1970.
+/// The replicated state of a campaign's predictive dialler. Days are counted since 1970 in the site's time zone.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct DialerState {
@@ -39,11 +39,11 @@ pub struct DialerState {
     pub period: u32,
     /// Ended calls of that period that a person answered.
     pub answered: u64,
-    /// Those of them that were abandoned.
+    /// Answered calls that were abandoned.
     pub abandoned: u64,
     /// Live surplus calls that have not reached an agent.
     pub surplus: BTreeSet<CallId>,
-    /// Those whose callee is waiting for one, oldest first.
+    /// Surplus calls whose callee is waiting for an agent, oldest first.
     pub waiting: Vec<CallId>,
     pub last_call: Option<CallId>,
     /// The input of the pacing model.
@@ -55,6 +55,8 @@ impl DialerState {
     pub fn period_of(&self, day: u32) -> u32 {
         match self.period {
             0 => day,
+            // Periods follow each other without gaps from the first call. Both days are reduced modulo the period,
+            // since a clock step may put `day` before `start`.
             known => day
                 .saturating_sub((day % COMPLIANCE_DAYS + COMPLIANCE_DAYS - known % COMPLIANCE_DAYS) % COMPLIANCE_DAYS),
         }
@@ -62,6 +64,7 @@ impl DialerState {
 
     /// The answered and abandoned calls of the period that is current on `day`.
     pub fn counts_on(&self, day: u32) -> (u64, u64) {
+        // A day in an earlier period keeps the current counts, so that a backward clock step cannot reset the limit.
         if self.period_of(day) > self.period {
             return (0, 0);
         }
@@ -71,10 +74,13 @@ impl DialerState {
     /// How many more surplus calls the limit admits on `day`, if `unconfirmed` answers turn out to be machines.
     pub fn abandon_budget(&self, limit_percent: u32, day: u32, unconfirmed: u64) -> u64 {
         let (answered, abandoned) = self.counts_on(day);
+        // An agent may still mark a machine during wrap-up, so those answers earn no budget yet.
         let answered = answered.saturating_sub(unconfirmed);
+        // Capped at 99, since the bound divides by `100 - limit`.
         let limit = u64::from(limit_percent.min(99));
         // The largest n with (abandoned + n) / (answered + n) <= limit / 100.
         let most = (limit * answered).saturating_sub(100 * abandoned) / (100 - limit);
+        // Each live surplus call may yet be abandoned, so it has already spent its share.
         most.saturating_sub(u64::try_from(self.surplus.len()).unwrap_or(u64::MAX))
     }
 }

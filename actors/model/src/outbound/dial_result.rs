@@ -1,4 +1,5 @@
-//! The result of a campaign call. A CDR's disposition says how any call ended; this says what it means for the lead.
+//! The result of a campaign call. A CDR's disposition records how any call ended; the dial result is what that means
+//! for the lead.
 
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
@@ -39,10 +40,11 @@ named_enum! {
 }
 
 impl DialResult {
-    /// Classifies a carrier's final response. The Q.850 cause wins, unless it is one of the unspecific ones.
+    /// Classifies a carrier's final response. The Q.850 cause takes precedence, unless it is a generic one.
     fn from_response(cause: Cause) -> Self {
         match (cause.status, cause.q850) {
             _ if cause == Cause::SILENCE => Self::Failed,
+            // These reject our carrier account, and say nothing about the callee.
             (401 | 402 | 407, _) => Self::Failed,
             (_, 1 | 22 | 28) | (404 | 410 | 484 | 604, 16 | 31 | 127) => Self::InvalidNumber,
             (_, 17) | (486 | 600, 16 | 31 | 127) => Self::Busy,
@@ -58,6 +60,7 @@ impl CdrRow {
     pub fn dial_result(&self) -> Option<DialResult> {
         let task = self.task.as_ref()?;
         let callees = self.legs.iter().filter(|leg| matches!(leg.role, LegRole::Trunk(..)));
+        // After a trunk failover, the last trunk's response is the result.
         let last = callees.clone().max_by_key(|leg| leg.id)?;
         let has_answered = callees.clone().any(|leg| leg.answered_at.is_some());
         let is_abandoned = match task.fate {
@@ -66,12 +69,13 @@ impl CdrRow {
             _ => false,
         };
         Some(match self.disposition {
+            // The agent's mark comes first, because such a call was also answered.
             _ if self.is_marked_machine() => DialResult::Machine,
             _ if self.first_answered_at().is_some() => DialResult::Answered,
             _ if is_machine(&self.data) => DialResult::Machine,
             _ if is_abandoned => DialResult::Abandoned,
             _ if has_answered && !self.menus.is_empty() => DialResult::Answered,
-            // A flow without prompts leaves no visit.
+            // A flow without prompts records no menu entry.
             Disposition::Answered if has_answered => DialResult::Answered,
             Disposition::Abandoned if self.queue.is_some() => DialResult::Abandoned,
             Disposition::NodeLost => DialResult::Failed,
@@ -82,14 +86,14 @@ impl CdrRow {
         })
     }
 
-    /// True if an agent was connected, and the call's outcome says that it was to a machine.
+    /// True if an agent was connected, and the call's outcome marks it as an answering machine.
     pub fn is_marked_machine(&self) -> bool {
         self.summary.outcome() == Some(MACHINE_OUTCOME) && self.first_answered_at().is_some()
     }
 }
 
 impl Attempt {
-    /// Its result; `None` while the call lasts. One that is not stored is approximated from the disposition.
+    /// The result, approximated from the disposition if none is stored; `None` while the call is in progress.
     pub fn dial_result(&self) -> Option<DialResult> {
         let approximated = match self.disposition? {
             Disposition::Failed | Disposition::NodeLost => DialResult::Failed,
@@ -105,7 +109,7 @@ impl Attempt {
         Some(self.result.unwrap_or(approximated))
     }
 
-    /// The same, but a result that is not stored comes from the CDR while that is retained.
+    /// Like [`Self::dial_result`], but falls back to the CDR, while it is retained, before approximating.
     pub fn resolve_result(&self, rows: &(impl RowsRead + ?Sized)) -> Option<DialResult> {
         let approximated = self.dial_result()?;
         let exact = self.result.or_else(|| read_cdr(rows, self.call)?.dial_result());

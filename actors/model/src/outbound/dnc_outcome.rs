@@ -1,5 +1,5 @@
-//! Outcomes whose name is a do-not-call request. `apply` decides by these words, so unlike the marks of lead files
-//! they change only with a feature level.
+//! Recognises outcome names that mean do-not-call. `apply` depends on these word lists, so unlike the DNC markers of
+//! lead files they can change only with a feature level.
 
 use crate::site::{CampaignSpec, Retry};
 

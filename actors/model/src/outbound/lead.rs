@@ -1,4 +1,4 @@
-//! Leads: what a task keeps of its row in a lead file, and how two rows are recognised as the same person.
+//! Leads: the lead file data stored with a task, and duplicate detection.
 
 use std::collections::BTreeSet;
 
@@ -135,7 +135,7 @@ impl Lead {
         cells.chain(own).chain(&self.emails).map(String::len).sum()
     }
 
-    /// Only what recognises the person in a later import or an erasure.
+    /// Strips everything except what identifies the person in a later import or erasure.
     #[must_use]
     pub fn without_details(self) -> Self {
         Self {
@@ -176,7 +176,7 @@ impl Task {
         other.truncate(limits::LEAD_OTHER_NUMBERS);
     }
 
-    /// Only what suppresses a reimport: no lists, columns, calls or answers.
+    /// Reduces the task to a suppression entry for reimports: no lists, columns, calls or answers.
     pub fn to_suppression(&self, changed_at: TimeMs) -> Self {
         let mut task = Self {
             changed_at,
@@ -209,7 +209,7 @@ impl Task {
         matches!(self.state, TaskState::Due | TaskState::Again)
     }
 
-    /// What has become of the lead: `new`, [`DNC`] or one of [`recyclable_results`].
+    /// The lead's result: `new`, [`DNC`] or one of [`recyclable_results`].
     pub fn lead_result(&self) -> &'static str {
         let message = self.response.message.as_ref().map(|message| message.status);
         match (self.dial_result(), self.lead.closed, message) {
@@ -230,7 +230,7 @@ impl Task {
         !self.attempts.is_empty() || self.response.message.is_some()
     }
 
-    /// True if only a recycle may bring the person back.
+    /// True if only a recycle can reopen the lead.
     pub fn is_finished(&self) -> bool {
         let was_cut_short =
             self.lead.closed == Some(LeadClosure::ListEnded) && self.state != TaskState::Never && !self.is_reached;

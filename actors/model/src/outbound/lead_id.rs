@@ -1,4 +1,4 @@
-//! When a client's ID identifies a person. Files from different sources reuse IDs, so an ID needs corroboration.
+//! Lead matching by client ID. Files from different sources reuse IDs, so an ID needs corroboration.
 
 use std::collections::BTreeSet;
 
@@ -21,13 +21,13 @@ fn words(name: &str) -> BTreeSet<String> {
         .collect()
 }
 
-/// Ignores case and word order. A single word is a full name only in CJK scripts.
+/// Hashes a full name, ignoring case and word order. A single word is a full name only in CJK scripts.
 pub(super) fn full_name_hash(name: &str) -> Option<u64> {
     let parts = Vec::from_iter(words(name));
     (parts.len() > 1 || name.chars().any(|letter| letter >= '\u{2e80}')).then(|| stable_hash(&parts.join(" ")))
 }
 
-/// True if each word of `short` begins a word of `long`.
+/// True if each word of `short` is a prefix of a word of `long`.
 fn abbreviates(short: &BTreeSet<String>, long: &BTreeSet<String>) -> bool {
     short.iter().all(|part| long.iter().any(|word| word.starts_with(part.as_str())))
 }
@@ -47,7 +47,7 @@ impl Lead {
     fn name_match(&self, name: &str, hash: Option<u64>, is_same_list: bool) -> IdMatch {
         let hashes = full_name_hash(&self.name).zip(full_name_hash(name).or(hash));
         let (own, other) = (words(&self.name), words(name));
-        // Of a deleted name, only the hash can be compared.
+        // For a deleted name, only the hash can be compared.
         let is_compatible =
             if other.is_empty() { hashes.is_none() } else { abbreviates(&own, &other) || abbreviates(&other, &own) };
         if hashes.is_some_and(|(left, right)| left == right) || is_same_list && is_compatible {

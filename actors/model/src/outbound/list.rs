@@ -1,8 +1,8 @@
 //! Lead lists. A list is a small row in memory; its leads are tasks on disk.
 //!
-//! Waiting leads are indexed by **lane**: a list has one for each set of calling hours, and separate ones for priority
-//! leads. The row holds each lane's first lead. So the dialer never seeks over the tombstones of dialled leads, and
-//! skips a paused list or a closed time zone without touching its leads.
+//! Waiting leads are indexed by **partition**: a list has one for each set of calling hours, and separate ones for
+//! priority leads. The row holds each partition's first lead, so the dialler never seeks over the tombstones of dialled
+//! leads, and skips a paused list or a closed time zone without touching its leads.
 
 use std::collections::BTreeMap;
 
@@ -30,26 +30,26 @@ pub struct LeadList {
     pub name: String,
     /// Lists with a higher priority are dialled first.
     pub priority: i32,
-    /// Nobody on it is contacted.
+    /// Its leads are not contacted.
     pub is_paused: bool,
     /// When its open leads are closed.
     pub expires_at: Option<TimeMs>,
     pub created_at: TimeMs,
     /// When it or a lead was last changed.
     pub changed_at: TimeMs,
-    /// Rises with each command, so that a node can tell when it has applied one.
+    /// Incremented by each command, so that a node can tell when it has applied one.
     pub revision: u64,
     /// The headings of its files, in order.
     pub columns: Vec<String>,
     /// The counters of the leads that it dials.
     pub counts: ListCounts,
-    /// The lanes that have waiting leads.
+    /// The partitions that have waiting leads.
     pub lanes: Vec<Lane>,
     /// The running bulk operation.
     pub sweep: Option<ListSweep>,
     /// Leads that the latest recycle has reopened.
     pub recycled: u64,
-    /// Leads that it selected, but had to leave closed.
+    /// Leads that the latest recycle selected, but could not reopen.
     pub not_recycled: u64,
     /// The counters of its leads that another list dials.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -156,12 +156,12 @@ impl LeadList {
         !self.is_paused && !self.has_ended(now)
     }
 
-    /// The prefix of a lane's index rows.
+    /// The prefix of a partition's index rows.
     pub fn lane_prefix(&self, lane: &Lane) -> Vec<u8> {
         keys::lane(&self.tenant, self.id, lane.zone, lane.is_priority)
     }
 
-    /// Appends the headings that it lacks, or none of them.
+    /// Appends the missing headings, all or nothing.
     pub fn add_columns<'h>(&mut self, headings: impl IntoIterator<Item = &'h String>) -> Result<(), ListError> {
         let known = self.columns.len();
         for heading in headings {
@@ -176,7 +176,7 @@ impl LeadList {
         Ok(())
     }
 
-    /// Counts a lead, and enters it in its lane.
+    /// Counts a lead, and adds it to its partition.
     pub fn add_lead(&mut self, task: &Task) {
         self.counts.add(task);
         if !task.is_waiting() {
@@ -197,13 +197,14 @@ impl LeadList {
         self.advance_past(rows, task.id);
     }
 
-    /// If this lead is the first of a lane, its successor takes that place.
+    /// If this lead is the head of a partition, advances the partition to the next lead.
     pub fn advance_past(&mut self, rows: &(impl RowsRead + ?Sized), id: TaskId) {
         let Some(index) = self.lanes.iter().position(|lane| lane.head == id) else {
             return;
         };
         let lane = self.lanes[index];
         let prefix = self.lane_prefix(&lane);
+        // Starting after the old head avoids the tombstones of the leads already dialled.
         let after = keys::by_time(prefix.clone(), lane.due, id);
         let next = rows.scan(Table::TaskIndex, &prefix, Some(&after), 1).pop();
         if let Some((due, head)) = next.and_then(|(key, _)| keys::time_of(&key).zip(keys::id_of(&key))) {
@@ -215,7 +216,7 @@ impl LeadList {
 }
 
 impl Lane {
-    /// When the dialer next looks at it.
+    /// When the dialler next polls this partition.
     pub fn ready_at(&self) -> TimeMs {
         self.due.max(self.closed_until)
     }

@@ -1,4 +1,4 @@
-//! Outbound campaigns: call lists, the dialer and the do-not-call list.
+//! Outbound campaigns: call lists, the dialler and the do-not-call list.
 
 pub mod attempt_log;
 pub mod calling_hours;

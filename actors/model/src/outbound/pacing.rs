@@ -1,10 +1,10 @@
 //! The predictive pacing model: how many more calls should ring now.
 //!
-//! At any moment ahead, each busy agent and each ringing call occupies an agent with a known probability. A new call is
-//! abandoned if their sum fills the pool when it is answered. Calls are added while that risk is below a threshold,
-//! which rises with the unused abandon allowance; this feedback replaces tuning.
+//! At any future moment, each busy agent and each ringing call occupies an agent with a known probability. A new call
+//! is abandoned if their sum fills the pool when it is answered. Calls are added while that risk is below a threshold,
+//! which rises with the unused abandon budget; this feedback replaces tuning.
 //!
-//! The model only advises, and uses floating point. `apply` never calls it, and enforces the limit on its own.
+//! The model is advisory and uses floating point. `apply` never calls it, and enforces the limit independently.
 
 use serde::{Deserialize, Serialize};
 
@@ -15,14 +15,14 @@ const BUCKET_MS: u64 = 3_000;
 const SAMPLES: u32 = 600;
 /// The number of calls over which the talk time is averaged.
 const TALKS: u64 = 50;
-/// Each time this many abandoned calls are unused, the risk threshold rises by the abandon limit.
+/// The risk threshold rises by the abandon limit for every this many calls of unused budget.
 const ALLOWANCE_STEP: f64 = 25.0;
-/// The highest threshold, as a multiple of the limit: a saved allowance is not spent in one burst.
+/// The highest threshold, as a multiple of the limit, so that saved budget is not spent in one burst.
 const THRESHOLD_MAX: f64 = 4.0;
-/// Ringing calls per agent. It bounds the pace on a list where nobody answers.
+/// Ringing calls per agent. Bounds the dial rate on a list with no answers.
 const CALLS_PER_AGENT: usize = 5;
 
-/// What a campaign's recent calls were like. Integers only, since `apply` maintains it.
+/// Statistics of a campaign's recent calls. Integers only, since `apply` maintains them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallProfile {
     /// Calls answered by a person, by ring time.
@@ -47,10 +47,11 @@ impl CallProfile {
         }
     }
 
-    /// The share of calls that a person answers, in permille and at least 1. Without calls, all are assumed to.
+    /// The fraction of calls that a person answers, in permille and at least 1. Without calls, all are assumed to.
     pub fn answer_permille(&self) -> u32 {
         let answered: u32 = self.answered.iter().sum();
         let all = answered + self.unanswered.iter().sum::<u32>();
+        // Never 0: shared pacing uses this as the cost of a surplus call.
         (1_000 * answered).checked_div(all).unwrap_or(1_000).max(1)
     }
 
@@ -92,6 +93,7 @@ impl Model {
             PacingLoad::Talking { wrap_ms } => float(self.talk_ms) / float(self.talk_ms + ahead - wrap_ms),
             PacingLoad::Ringing { age_ms } => {
                 let answers = longer_than(&self.answered, age_ms);
+                // Conditional on the call's age: only calls that rang at least this long are comparable.
                 let all = answers + longer_than(&self.unanswered, age_ms);
                 (answers - longer_than(&self.answered, age_ms + ahead)) / all.max(1.0)
             }
@@ -116,11 +118,11 @@ pub enum PacingLoad {
 
 /// The number of occupied agents at one possible moment of a new call's answer.
 struct Forecast {
-    /// The share of answers that come at this moment.
+    /// The fraction of answers that come at this moment.
     weight: f64,
     mean: f64,
     variance: f64,
-    /// The probability that a call dialled now is answered before.
+    /// The probability that a call dialled now is answered before this moment.
     earlier: f64,
 }
 
@@ -132,12 +134,13 @@ impl Forecast {
 
     /// The probability that all agents are occupied, by the logistic approximation of the normal distribution.
     fn risk(&self, agents: f64) -> f64 {
+        // The 0.5 is the continuity correction. The floor avoids a division by zero when every load is certain.
         let z = (agents - 0.5 - self.mean) / self.variance.sqrt().max(0.01);
         self.weight / (1.0 + (1.702 * z).exp())
     }
 }
 
-/// How many calls to add for a pool of `agents`. `allowance` is the number of surplus calls that the limit admits.
+/// How many calls to add for a pool of `agents`. `budget` is the number of surplus calls that the limit admits.
 pub fn calls_to_add(
     profile: &CallProfile,
     (agents, loads): (usize, &[PacingLoad]),
@@ -160,6 +163,7 @@ pub fn calls_to_add(
         forecast
     });
     let mut forecasts: Vec<Forecast> = forecasts.collect();
+    // Without a recorded answer the risk cannot be estimated, so dialling stays progressive.
     if forecasts.is_empty() {
         return 0;
     }
@@ -172,6 +176,7 @@ pub fn calls_to_add(
         if forecasts.iter().map(|one| one.risk(float(agents))).sum::<f64>() > threshold {
             return added;
         }
+        // The added call competes for an agent with the next one, if it is answered first.
         for forecast in &mut forecasts {
             forecast.add(forecast.earlier);
         }
@@ -183,6 +188,7 @@ pub fn calls_to_add(
 fn longer_than(histogram: &[u32; BUCKETS], ms: u64) -> f64 {
     let bucket = usize::try_from(ms / BUCKET_MS).unwrap_or(BUCKETS);
     let at = |bucket: usize| f64::from(histogram.get(bucket).copied().unwrap_or(0));
+    // Interpolated, so that the estimate does not jump at bucket boundaries.
     at(bucket) - (at(bucket) - at(bucket + 1)) * float(ms % BUCKET_MS) / float(BUCKET_MS)
 }
 

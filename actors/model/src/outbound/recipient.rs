@@ -30,11 +30,11 @@ const OFFER: &str = "offer";
 /// Variables that `fields` cannot redefine.
 pub const BUILT_IN: [&str; 7] = [NAME, EMAIL, APPOINTMENT, AMD, TASK, VARIANT, OFFER];
 
-/// What the call list says about a recipient.
+/// A recipient's data from the call list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TaskData {
-    /// The appointment to remind of.
+    /// The appointment that a reminder is for.
     pub appointment: Option<TimeMs>,
     /// Variables for the flow or text.
     pub values: Variables,
@@ -47,8 +47,8 @@ impl TaskData {
     }
 }
 
-/// The key of an e-mail address in call lists and the DNC list: a hash behind the unassigned country code 999.
-/// `None` if it is no plain address.
+/// The key of an e-mail address in call lists and the DNC list: a hash prefixed with the unassigned country code 999.
+/// `None` unless it is a plain address.
 pub fn address_key(address: &str) -> Option<E164> {
     let address = address.trim().to_lowercase();
     let (user, domain) = address.split_once('@')?;
@@ -58,7 +58,7 @@ pub fn address_key(address: &str) -> Option<E164> {
     E164::from_digits(&digits).filter(|_| is_plain(user) && is_plain(domain))
 }
 
-/// The address at which campaigns write to a customer. From feature level 3, `email` wins over `dealer_email`.
+/// The customer's e-mail address for campaigns. From feature level 3, `email` wins over `dealer_email`.
 pub fn campaign_email(profile: &Profile, level: u32) -> Option<String> {
     let own = own_emails(profile).pop_first().filter(|_| level >= 3);
     own.or_else(|| emails(profile).pop_first())

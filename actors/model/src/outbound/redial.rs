@@ -10,7 +10,7 @@ use crate::site::{CampaignSpec, Retry};
 const BUSY_DELAY_MS: u64 = 15 * 60_000;
 
 impl CampaignSpec {
-    /// The next step after a call that reached nobody. For an invalid number, `Done` retires only that number.
+    /// The retry rule after an unsuccessful call. For an invalid number, `Done` retires only that number.
     pub fn redial_after(&self, result: DialResult) -> Retry {
         self.redial.get(&result).copied().unwrap_or(match result {
             DialResult::InvalidNumber => Retry::Done,
@@ -22,7 +22,7 @@ impl CampaignSpec {
 }
 
 impl Task {
-    /// The delay before its next call, ms; `None` if the result of the last one ends it.
+    /// The delay before the next call, ms; `None` if the last result closes the task.
     pub fn redial_delay_ms(&self, spec: &CampaignSpec) -> Option<u64> {
         let Some(result) = self.attempts.last().and_then(|last| last.result) else {
             return Some(spec.pause_ms);
@@ -44,7 +44,7 @@ impl Task {
             let has_answered = matches!(last.result, Some(DialResult::Answered | DialResult::Abandoned));
             numbers.rotate_left(position + usize::from(!has_answered));
         }
-        // Without a valid number, it is open only because somebody has rescheduled it.
+        // Without a valid number, the task is open only because it was rescheduled.
         if spec.redial_after(DialResult::InvalidNumber) == Retry::Done && self.has_valid_number() {
             numbers.retain(|number| !self.is_invalid(*number));
         }

@@ -1,7 +1,7 @@
-//! What came of a task, and the sums per campaign: survey answers, conversions and message delivery.
+//! Task responses and their totals per campaign: survey answers, conversions and message delivery.
 //!
-//! The sums change only by the difference between two versions of a task, so a corrected outcome or answer counts
-//! once. They hold no free answers, and outlive retention and erasure.
+//! The totals change only by the difference between two versions of a task, so a corrected outcome or answer counts
+//! once. They hold no free-form answers, and outlive retention and erasure.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -57,7 +57,7 @@ pub struct TaskResponse {
     pub message: Option<TaskMessage>,
 }
 
-/// Tasks at each step towards a conversion.
+/// Conversion funnel: the number of tasks at each step.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Funnel {
     pub attempted: u64,
@@ -138,7 +138,7 @@ impl ResponseCounts {
         content.quota.is_some_and(|quota| self.completes() >= quota)
     }
 
-    /// True if a respondent with these variables would exceed a quota. Places that it already holds stay its own.
+    /// True if a respondent with these variables would exceed a quota. A respondent keeps the quota slots already held.
     pub fn is_over_quota(&self, content: &ContentSpec, values: &Variables, own: &TaskResponse) -> bool {
         let is_full = |(cell, quota): (&String, &u64)| {
             is_in_cell(values, cell) && !own.cells.contains(cell) && self.cells.get(cell).unwrap_or(&0) >= quota

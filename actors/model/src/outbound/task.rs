@@ -1,8 +1,7 @@
-//! Tasks: calls that agents make for campaigns; and the numbers that nobody may dial for them.
+//! Campaign tasks and the do-not-call (DNC) list.
 //!
-//! A task keeps each attempt with its number, time, agent and call. Together with the records and recordings of
-//! those calls that is the proof of what was done, and with which consent. Like customers, tasks are rows on disk
-//! only.
+//! A task stores each attempt with its number, time, agent and call. Together with the CDRs and recordings, that is the
+//! compliance evidence of who was called and under which consent. Like customers, tasks are stored on disk only.
 
 pub mod keys;
 
@@ -28,23 +27,23 @@ use crate::time::TimeMs;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TaskState {
-    /// Nobody has called yet.
+    /// Not attempted yet.
     #[default]
     Due,
-    /// An agent is calling.
+    /// Call in progress.
     Dialling { call: CallId, agent: AgentId },
-    /// Somebody has called, and will call again.
+    /// Attempted, and waiting for a retry.
     Again,
-    /// Nobody will call again for it.
+    /// Finished; no further attempts.
     Done,
-    /// The customer does not want to be called.
+    /// The customer has opted out.
     Never,
     /// Its SMS or e-mail is in the outbox. It counts as due, but is off the call list.
     Sending,
 }
 
 impl TaskState {
-    /// The words of all states, in the order in which a task comes to them.
+    /// All state names, in lifecycle order.
     pub const WORDS: [&str; 5] = ["due", "dialling", "again", "done", "never"];
 
     pub fn as_str(&self) -> &'static str {
@@ -57,7 +56,7 @@ impl TaskState {
         }
     }
 
-    /// True while somebody calls, or is to call.
+    /// True while an attempt is pending or in progress.
     pub fn is_open(&self) -> bool {
         match self {
             Self::Due | Self::Dialling { .. } | Self::Again | Self::Sending => true,
@@ -66,7 +65,7 @@ impl TaskState {
     }
 }
 
-/// A call that an agent has made for a task.
+/// One call made for a task.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attempt {
     pub call: CallId,
@@ -75,10 +74,10 @@ pub struct Attempt {
     pub number: E164,
     /// The agent; empty if the call had none.
     pub agent: AgentId,
-    /// The predictive dialer abandoned it.
+    /// The predictive dialler abandoned it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_abandoned: bool,
-    /// How the call ended; `None` while it goes on.
+    /// How the call ended; `None` while it is in progress.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub disposition: Option<Disposition>,
     /// Stored from feature level 3; read it through [`Attempt::dial_result`].
@@ -88,7 +87,7 @@ pub struct Attempt {
     pub outcome: Option<String>,
 }
 
-/// A call that agents have to make for a campaign.
+/// An entry in a campaign's call list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Task {
     pub id: TaskId,
@@ -96,44 +95,44 @@ pub struct Task {
     pub campaign: CampaignName,
     pub customer: Option<CustomerId>,
     pub number: E164,
-    /// The number is the main one of the customer, and changes with it.
+    /// `number` is the customer's primary number, and follows changes to it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_main_number: bool,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub state: TaskState,
-    /// Nobody calls before this time.
+    /// The earliest time for the next attempt.
     pub due: TimeMs,
-    /// The agent who has promised to call. After a while, others may do it too.
+    /// The agent who promised to call, for whom the task is reserved for a while.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub agent: Option<AgentId>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub case: Option<CaseId>,
-    /// The reason of the call, as the agent reads it; may be empty.
+    /// The reason for the call, shown to the agent; may be empty.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub why: String,
-    /// The consent on which the campaign relied when the task was made; may be empty.
+    /// The consent that the campaign relied on when the task was created; may be empty.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub consent: String,
     pub made_at: TimeMs,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub made_by: WrittenBy,
     pub changed_at: TimeMs,
-    /// Attempts since the customer last agreed on a time. The campaign says how many there may be.
+    /// Attempts since the last agreed callback time, capped by the campaign.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub tries: u32,
     /// All attempts, oldest first.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub attempts: Vec<Attempt>,
-    /// The time on which agent and customer have agreed in the call that goes on, or was the last one.
+    /// The callback time agreed in the current or last call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub agreed: Option<TimeMs>,
-    /// No call follows the one that goes on, whatever becomes of it.
+    /// The current call is the final attempt, whatever its result.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_last: bool,
-    /// An agent has talked with the customer.
+    /// An agent has spoken to the customer.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_reached: bool,
-    /// Why it waits or has ended, if that is not plain from its attempts; may be empty.
+    /// Why the task is waiting or closed, if its attempts do not explain that; may be empty.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub note: String,
     /// Its appointment and variables.
@@ -142,10 +141,10 @@ pub struct Task {
     /// Its variant, answers and message.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub response: TaskResponse,
-    /// Its calls that cost no attempt.
+    /// Calls that did not count as an attempt.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub refunds: Refunds,
-    /// Its last call, if that spent an attempt but may have failed by a provider's fault.
+    /// The last call, if it counted as an attempt but may have failed because of a provider fault.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub disputed: Option<Dispute>,
     /// Its list, columns and alternate numbers.
@@ -186,7 +185,7 @@ impl Task {
         })
     }
 
-    /// When anybody may take it: the agent who has promised to call comes first for a while.
+    /// When any agent may take the task: its due time, plus the reservation period if it is reserved.
     pub fn open_to_all_at(&self) -> TimeMs {
         match &self.agent {
             Some(_) => self.due.plus(limits::TASK_KEPT_MS),
@@ -194,7 +193,7 @@ impl Task {
         }
     }
 
-    /// Somebody is to call again at this time, on which the customer has agreed.
+    /// Schedules the next attempt for a time agreed with the customer.
     pub fn reschedule(&mut self, at: TimeMs) {
         self.state = if self.attempts.is_empty() { TaskState::Due } else { TaskState::Again };
         (self.due, self.tries) = (at, 0);
@@ -216,18 +215,18 @@ pub struct NewTask {
     pub campaign: CampaignName,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub customer: Option<CustomerId>,
-    /// The number to be called; `None` = the main one of the customer.
+    /// The number to call; defaults to the customer's primary number.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub number: Option<E164>,
-    /// Nobody calls before this time; `None` = at once.
+    /// The earliest time to call; `None` means immediately.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub due: Option<TimeMs>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub case: Option<CaseId>,
-    /// The agent who has promised to call.
+    /// The agent who promised to call.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub agent: Option<AgentId>,
-    /// The reason of the call, as the agent reads it; may be empty.
+    /// The reason for the call, shown to the agent; may be empty.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub why: String,
     /// Its appointment and variables.
@@ -235,7 +234,7 @@ pub struct NewTask {
     pub data: TaskData,
 }
 
-/// A number that nobody may dial for a campaign.
+/// A do-not-call (DNC) list entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OptOut {
     /// The client whose list it is on; `None` for the global list.
@@ -248,7 +247,7 @@ pub struct OptOut {
     pub by: WrittenBy,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub why: String,
-    /// The call in which the customer has said so.
+    /// The call in which the customer opted out.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub call: Option<CallId>,
     /// The SMS accounts that were sent a STOP; empty if the entry has any other reason.
@@ -257,26 +256,26 @@ pub struct OptOut {
 }
 
 impl OptOut {
-    /// True while only STOP texts have asked for it, so that START would remove it. Never before feature level 3.
+    /// True if only STOP texts requested it, so that START would remove it. Always false before feature level 3.
     pub fn is_from_sms(&self) -> bool {
         !self.sms_stops.is_empty()
     }
 
-    /// True while only one import has asked for it, so that an undo would remove it. Never before feature level 3.
+    /// True if only one import requested it, so that an undo would remove it. Always false before feature level 3.
     pub fn is_from_import(&self) -> bool {
         matches!(self.by, WrittenBy::Import(_))
     }
 }
 
-/// The task for which a call is made, as the call and its record keep it.
+/// A campaign call's task, as stored in the call row and CDR.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallTask {
     pub id: TaskId,
     pub campaign: CampaignName,
     pub number: E164,
-    /// The agent who calls; empty while there is none.
+    /// The calling agent; empty while there is none.
     pub agent: AgentId,
-    /// The exchange has given the task to the agent, who did not ask for it.
+    /// The dialler assigned the task; the agent did not request it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_paced: bool,
     /// The agent is previewing the task, and has not chosen to dial.
@@ -285,7 +284,7 @@ pub struct CallTask {
     /// How the call counts for the abandon limit; `None` unless the campaign is predictive.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub fate: Option<PredictiveCallStatus>,
-    /// The day on which it counts there.
+    /// The compliance day that the call counts towards.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub day: u32,
     /// The campaign's queue when the call was dialled.
@@ -297,7 +296,7 @@ pub struct CallTask {
 }
 
 impl CallTask {
-    /// False for a call that was dialled without an agent, and has got none.
+    /// False for a call that was dialled without an agent and has not been connected to one.
     pub fn has_agent(&self) -> bool {
         !self.agent.as_str().is_empty()
     }
@@ -349,7 +348,7 @@ pub fn tasks_of_person(
         .collect()
 }
 
-/// Tasks to which the index rows lead that begin like this, in the order of the rows, at most so many.
+/// Up to `max` tasks referenced by the index rows with this prefix, in index order.
 pub fn tasks_by_index(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
@@ -371,8 +370,8 @@ impl Task {
         Some(())
     }
 
-    /// True if the previous call to this call's number got an `invalid_number` that was put down to an outage. A
-    /// second one stands, or a list of dead numbers would keep excusing itself.
+    /// True if the previous call to this call's number got an `invalid_number` that was attributed to an outage. A
+    /// second one is final, or a list of dead numbers would be retried indefinitely.
     pub fn rechecks_invalid_number(&self, rows: &dyn Rows, call: CallId) -> bool {
         let mut attempts = self.attempts.iter().rev().skip_while(|one| one.call != call);
         let number = attempts.next().map(|one| one.number);

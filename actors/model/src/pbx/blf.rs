@@ -25,12 +25,12 @@ impl BlfToggle {
         }
     }
 
-    /// The number of the key for an extension.
+    /// The number that an extension's BLF key subscribes to and dials.
     pub fn number(self, site: &Site, extension: &str) -> String {
         format!("{}{extension}", self.codes(site).0)
     }
 
-    /// Reads the number of a key. The site's own numbers take precedence.
+    /// Parses a BLF key's number. Site numbers and extensions take precedence.
     pub fn parse(site: &Site, number: &str) -> Option<(Self, Extension)> {
         let found = Self::ALL.into_iter().find_map(|toggle| {
             let extension = Extension::from(number.strip_prefix(toggle.codes(site).0)?);

@@ -1,8 +1,7 @@
-//! Opening hours: when they are open, as intervals in UTC that were worked out before they reached
-//! the log, and the times for which an operator has opened or closed them by hand.
+//! Business hours: open intervals in UTC, precomputed before they reach the log, and manual overrides.
 //!
-//! Nothing here knows time zones. A week has a fixed length: beyond the times worked out so far,
-//! hours repeat the week before.
+//! This module has no time zone logic, and a week has a fixed length. Beyond the precomputed horizon, the last week
+//! repeats.
 
 use serde::{Deserialize, Serialize};
 
@@ -12,35 +11,35 @@ use crate::time::TimeMs;
 
 pub const WEEK_MS: u64 = 7 * 24 * 3_600_000;
 
-/// Minutes of a day: the end of a span that lasts until midnight.
+/// Minutes per day, and so the end of a span that lasts until midnight.
 pub const DAY_MIN: u16 = 24 * 60;
 
 /// A span of a day in local time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Span {
-    /// First minute, from midnight.
+    /// Start, in minutes since midnight.
     pub from: u16,
-    /// The minute it ends before; after `from`, at most [`DAY_MIN`].
+    /// Exclusive end; greater than `from` and at most [`DAY_MIN`].
     pub to: u16,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Day {
     pub year: i16,
-    /// Month, from 1.
+    /// 1-based month.
     pub month: i8,
-    /// Day of the month, from 1.
+    /// 1-based day of the month.
     pub day: i8,
 }
 
-/// Business hours as a site gives them. `apply` never reads the schedule itself.
+/// Business hours as configured in the site. `apply` never reads the schedule itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HoursSpec {
-    /// Time zone of the clock: a name of the IANA database.
+    /// IANA time zone name.
     pub timezone: String,
-    /// Spans of each day of the week, Monday first, in order and apart.
+    /// Sorted, disjoint spans for each weekday, Monday first.
     pub week: [Vec<Span>; 7],
-    /// Days on which other spans apply; most of these days have none.
+    /// Dates that replace the weekday's spans, usually with none (closed).
     pub holidays: std::collections::BTreeMap<Day, Vec<Span>>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub night: NightModeSpec,
@@ -57,35 +56,35 @@ pub struct NightModeSpec {
     pub is_sticky: bool,
 }
 
-/// When hours are open, worked out so far.
+/// The precomputed open intervals of a schedule.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OpenTimes {
     pub name: HoursName,
-    /// Known up to this time.
+    /// The horizon up to which intervals are precomputed.
     pub until: TimeMs,
-    /// When they open and when they close, in order and apart.
+    /// Sorted, disjoint `(open, close)` intervals.
     pub open: Vec<(TimeMs, TimeMs)>,
 }
 
-/// An operator's decision that hours are open or closed for a while.
+/// A temporary manual override of the schedule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Override {
     pub open: bool,
-    /// From then on the times apply again.
+    /// The schedule applies again from this time.
     pub until: TimeMs,
 }
 
-/// Opening hours as `apply` knows them.
+/// The replicated state of a business hours schedule.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HoursRow {
     pub tenant: TenantId,
     pub times: OpenTimes,
-    /// The last override; without effect once it has passed.
+    /// The latest override; ignored once it has expired.
     pub spoken: Option<Override>,
-    /// Whether they were open when last looked at. Callbacks follow this.
+    /// Whether the hours were open at the last check. Callbacks follow this flag.
     pub noted: bool,
     pub look_at: TimeMs,
-    /// How long they have been closed in total.
+    /// Cumulative closed time.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub closed: ClosedTime,
 }
@@ -118,7 +117,7 @@ impl HoursRow {
         }
     }
 
-    /// The first time from `at` on at which they are open; `None` if that is not known.
+    /// The earliest open time at or after `at`, if known.
     pub fn next_open_at(&self, at: TimeMs) -> Option<TimeMs> {
         if self.is_open(at) {
             return Some(at);
@@ -128,7 +127,7 @@ impl HoursRow {
         Some(opens.max(at))
     }
 
-    /// When they open or close next; `None` when that is not known.
+    /// The next transition between open and closed, if known.
     pub fn next_change(&self, now: TimeMs) -> Option<TimeMs> {
         let open = self.is_open(now);
         let spoken = self.active_override(now).map(|spoken| spoken.until);
@@ -139,8 +138,7 @@ impl HoursRow {
         times.into_iter().find(|at| self.is_open(*at) != open)
     }
 
-    /// When to look again whether they are open: at the next change known, or else when the known
-    /// times end.
+    /// When to re-evaluate: at the next known transition, or else at the horizon.
     pub fn next_check_at(&self, now: TimeMs) -> TimeMs {
         let known = Some(self.times.until).filter(|until| *until > now);
         let next = self.next_change(now).or(known);
@@ -149,8 +147,7 @@ impl HoursRow {
 }
 
 impl OpenTimes {
-    /// When they open and close from a time on, in order. Beyond the known times they repeat the week before, so many
-    /// weeks long.
+    /// The open intervals from `from` on, in order. Beyond the horizon, the last week repeats `weeks` times.
     pub fn spans(&self, from: TimeMs, weeks: u64) -> impl Iterator<Item = (TimeMs, TimeMs)> + '_ {
         let until = self.until;
         let begun = self.open.iter().filter(move |(opens, _)| *opens < until);
@@ -166,12 +163,12 @@ impl OpenTimes {
         known.chain(later).filter(move |(_, closes)| *closes > from)
     }
 
-    /// True when they are open at this time. Beyond the known times they repeat the week before.
+    /// True if open at `now`. Beyond the horizon, the last week repeats.
     pub fn is_open(&self, now: TimeMs) -> bool {
         let beyond = now.0.saturating_sub(self.until.0);
         let weeks = if now < self.until { 0 } else { beyond / WEEK_MS + 1 };
         let at = TimeMs(now.0.saturating_sub(weeks.saturating_mul(WEEK_MS)));
-        // The last interval that has begun.
+        // Index just past the last interval that has started.
         let begun = self.open.partition_point(|(from, _)| *from <= at);
         let last = begun.checked_sub(1).and_then(|last| self.open.get(last));
         last.is_some_and(|(_, to)| at < *to)

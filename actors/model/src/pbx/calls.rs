@@ -1,4 +1,4 @@
-//! PBX: the methods of a call's rows that this domain uses.
+//! [`CallRow`] methods and causes for PBX features.
 
 use crate::call::{CallRow, Cause, DesiredLegState, LegRow};
 use crate::limits;
@@ -10,20 +10,20 @@ pub fn is_ringing_leg(leg: &LegRow) -> bool {
 }
 
 impl Cause {
-    /// A phone sent the call on to a number that leads nowhere (Q.850: unallocated number).
+    /// A phone redirected the call to an unroutable number (Q.850: unallocated number).
     pub const NOT_FORWARDED: Self = Self::new(480, 1);
 
-    /// No call rings or is parked there (Q.850: no call suspended).
+    /// No call is ringing or parked at the target (Q.850: no call suspended).
     pub const NOTHING_THERE: Self = Self::new(480, 85);
-    /// Another call is parked there (Q.850: call identity in use).
+    /// The parking slot is occupied (Q.850: call identity in use).
     pub const PLACE_TAKEN: Self = Self::new(486, 84);
-    /// The party that parks has as many others parked as it may (Q.850: resource unavailable).
+    /// The parker has reached the limit of parked calls (Q.850: resource unavailable).
     pub const MANY_PARKED: Self = Self::new(486, 47);
 }
 
 impl CallRow {
-    /// Keeps the outcome of a REFER on a room leg for its NOTIFY. A room accepts any number of them, so the oldest
-    /// entry without talk time gives way.
+    /// Stores the outcome of a REFER on a room leg for its NOTIFY. A room accepts any number of them, so the oldest
+    /// entry without talk time is evicted.
     pub fn record_room_refer(&mut self, transfer: Transfer) {
         if self.transfers.len() + 1 >= limits::TRANSFERS_PER_CALL
             && let Some(oldest) = self.transfers.iter().position(|one| one.talk.is_none())

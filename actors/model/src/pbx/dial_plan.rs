@@ -1,13 +1,11 @@
-//! Finds where a dialled number leads for a caller: a pure look-up in the site.
+//! The dial plan: resolves a dialled number for a caller, as a pure function of the site.
 //!
-//! Feature codes come first, then emergency numbers, extensions, parking places, conference rooms,
-//! numbers of the site, and the first route that matches. A number of the site takes
-//! an emergency call only if the site says so ([`Site::emergency_here`]), and while it is open. Callers who
-//! have not proved who they are reach public numbers only, and callers over a trunk take routes only if the
-//! site says so.
+//! The match order is feature codes, emergency numbers, extensions, parking slots, conference rooms, site numbers, and
+//! then the first matching route. A site number takes emergency calls only if it is listed in [`Site::local_emergency`]
+//! and is open. Guests reach only public numbers, and trunk callers may use routes only if the site allows it.
 //!
-//! Two exchanges may each think that the other one has a number. So no number is sent back over the
-//! trunk from which it was dialled ([`hairpin_trunk`]).
+//! Two PBXs may each route a number to the other. To prevent such loops, a number is never sent back over the trunk on
+//! which it arrived ([`hairpin_trunk`]).
 
 use crate::call::{Caller, Cause};
 use crate::ids::{BlobId, Extension, GroupName, HoursName, QueueName, TrunkName};
@@ -15,35 +13,35 @@ use crate::ivr::speech::Language;
 use crate::pbx::forwarding::ForwardWhen;
 use crate::site::{AfterHoursAction, NumberSpec, RouteSpec, Script, Site, Target};
 
-/// Digits of the place of an outcome that a phone dials.
+/// Maximum digits of a dialled outcome index.
 const OUTCOME_DIGITS: usize = 3;
 
-/// A code dialled by a phone of the house.
+/// A feature code dialled from an internal phone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FeatureCode {
     /// `*11`
     SignIn,
     /// `*12`
     SignOut,
-    /// `*13`, for the first reason of the site; `*131` to `*139` for the first to ninth.
+    /// `*13` for the site's first pause reason; `*131` to `*139` for the first to ninth.
     Pause(usize),
     /// `*14`
     Ready,
     /// `*15`
     ExtendWrapUp,
-    /// `*16` and a number: the outcome of the talk, by its place in the site.
+    /// `*16` plus a number: sets the call's outcome by its position in the site's list.
     Outcome(usize),
-    /// `*17`: calls the last caller of the agent again. The node puts the number in its place, if there is one.
+    /// `*17`: redials the agent's last caller. The node substitutes that number, if there is one.
     CallAgain,
-    /// `*18`: calls for a supervisor.
+    /// `*18`: requests a supervisor's help.
     Help,
-    /// `*19`: says the state of the agent.
+    /// `*19`: announces the agent's state.
     State,
-    /// `*71` to `*74` and a number: forwards such calls there. Without a number the forward ends.
+    /// `*71` to `*74` plus a number: sets that type of forwarding. Without a number, cancels it.
     Forward(ForwardWhen, Option<String>),
-    /// `*70`: ends all forwards.
+    /// `*70`: cancels all forwarding.
     ForwardNone,
-    /// `*78` and `*79`: the phones of the extension do not ring, or ring again.
+    /// `*78` and `*79`: turn DND on and off.
     DoNotDisturb(bool),
     /// `*21`: toggles Follow Me, or turns it on for the number that follows.
     FollowMe {
@@ -52,7 +50,7 @@ pub enum FeatureCode {
         /// The number that replaces the list.
         number: Option<String>,
     },
-    /// `*8`: answers a call that rings in the pickup group, or at the extension behind it.
+    /// `*8`: group pickup, or directed pickup if an extension follows.
     PickUp(Option<Extension>),
     /// Calls this extension with auto-answer.
     Intercom(Extension),
@@ -62,14 +60,14 @@ pub enum FeatureCode {
     NightMode(HoursName),
     /// `*43`; see `State::or_echo_test`.
     EchoTest,
-    /// `*97`: plays the messages of the extension, or of the one behind it.
+    /// `*97`: voicemail retrieval for the caller's extension, or for the one that follows.
     Messages(Option<Extension>),
     /// `*10`: the agent takes the next task of a campaign.
     NextTask,
 }
 
 impl FeatureCode {
-    /// The code with these digits at a site, which may have changed some.
+    /// Parses a feature code, using the site's configured codes.
     pub fn for_site(site: &Site, digits: &str) -> Option<Self> {
         let codes = &site.codes;
         if site.pages.contains_key(digits) {
@@ -101,7 +99,7 @@ impl FeatureCode {
         }
     }
 
-    /// The code of agents with these digits: the same at every site.
+    /// Parses an agent feature code. These are not configurable.
     fn from_digits(digits: &str) -> Option<Self> {
         match digits {
             "*11" => Some(Self::SignIn),
@@ -134,33 +132,33 @@ pub enum Destination {
         greeting: Option<BlobId>,
         music: Option<BlobId>,
     },
-    /// Out over a trunk of the rule that [`outbound_route`] finds.
+    /// Outbound, over a trunk of the route that [`outbound_route`] finds.
     Trunk {
-        /// The number that the rule takes: the dialled one, or the one to which it leads.
+        /// The number that the route matched: the dialled one, or its external target.
         to: String,
-        /// Number dialled beyond the trunk.
+        /// The number sent to the trunk, after rewriting.
         number: String,
     },
-    /// To an emergency service, over whatever trunk takes the call.
+    /// An emergency service, over any trunk that accepts the call.
     Emergency {
         number: String,
     },
-    /// A feature code of the phone at this extension.
+    /// A feature code dialled from this extension.
     Code(FeatureCode, Extension),
     Group(GroupName),
-    /// Into a menu, flow or mailbox.
+    /// A menu, flow or mailbox.
     Script(Script),
-    /// A parking place: to take up the call there, or to park one.
+    /// A parking slot, to retrieve a call from or to park one in.
     Parking(String),
     /// The conference room with this number.
     Room(String),
-    /// Closed at this time; the caller is told so in this language.
+    /// Outside business hours; the announcement plays in this language.
     Closed(Language),
-    /// Nowhere.
+    /// Rejected with this cause.
     Refused(Cause),
 }
 
-/// Decides where `to` leads for `from` while these hours are open.
+/// Resolves the number `to`, dialled by `from`. `is_open` evaluates business hours.
 pub fn route(site: &Site, is_open: impl Fn(&HoursName) -> bool, from: &Caller, to: &str) -> Destination {
     if let (Some(code), Some(extension)) = (FeatureCode::for_site(site, to), &from.extension) {
         return Destination::Code(code, extension.clone());
@@ -177,7 +175,7 @@ pub fn route(site: &Site, is_open: impl Fn(&HoursName) -> bool, from: &Caller, t
         return Destination::Parking(to.to_owned());
     }
     if let Some(room) = site.room_at(to).filter(|_| trusted) {
-        // All others would share one, and hear each other's talks.
+        // Callers without an extension would all share one personal room, and overhear each other.
         let is_personal = site.rooms.get(room).is_some_and(|spec| spec.personal);
         return if is_personal && from.extension.is_none() {
             Destination::Refused(Cause::FORBIDDEN)
@@ -193,31 +191,28 @@ pub fn route(site: &Site, is_open: impl Fn(&HoursName) -> bool, from: &Caller, t
     way.flatten().unwrap_or(refused)
 }
 
-/// True for a caller who may take the routes and reach emergency services: an extension, or somebody
-/// who calls over a trunk for which the site allows it.
+/// True if the caller may use outbound routes and reach emergency services: an extension, or a caller on a trunk that
+/// allows it.
 pub fn can_dial_out(site: &Site, from: &Caller) -> bool {
     let trunk = || site.trunks.get(from.trunk.as_ref()?);
     from.extension.is_some() || trunk().is_some_and(|trunk| trunk.may_dial_out)
 }
 
-/// The trunk over which a call may not go out to this number: the one it came over, if the number was
-/// dialled there.
+/// The trunk that must not carry this call: the one it arrived on, if `to` is the number dialled there.
 pub fn hairpin_trunk<'c>(from: &'c Caller, dialled: &str, to: &str) -> Option<&'c TrunkName> {
     from.trunk.as_ref().filter(|_| dialled == to)
 }
 
-/// True when anybody may dial `to`.
+/// True if guests may dial `to`.
 pub fn is_public(site: &Site, to: &str) -> bool {
     !site.extensions.contains_key(&Extension::from(to)) && site.numbers.get(to).is_some_and(|number| number.public)
 }
 
-/// The emergency service that an extension reaches with `to`: its number alone, or behind the
-/// prefix for numbers outside, inside the country, or abroad. It comes before everything of the site that
-/// happens to have the same number, since somebody may need help. Only a number that answers emergency
-/// calls itself, as the site says, comes first while it is open. Without a trunk nobody outside can be
-/// reached, so the number is one like any other.
+/// The emergency number that `to` reaches, either bare or after an outside-line, national or international prefix. It
+/// overrides anything in the site with the same number, except a site number that is configured to take emergency calls
+/// and is open. Without a usable trunk, it is routed like any other number.
 ///
-/// The trunk over which somebody calls is not a way out: its far end has sent the call here.
+/// The caller's own trunk is not usable, since its far end routed the call here.
 fn emergency(site: &Site, is_open: impl Fn(&HoursName) -> bool, from: &Caller, to: &str) -> Option<String> {
     if !can_dial_out(site, from) {
         return None;
@@ -234,9 +229,8 @@ fn emergency(site: &Site, is_open: impl Fn(&HoursName) -> bool, from: &Caller, t
     (leads_out && !own).then(|| service.to_owned())
 }
 
-/// The emergency number that `to` holds behind any prefix. What is dialled before area codes counts only if
-/// it begins with 0, as the digit for a line does in many houses. In North America it is 1, and 1911 an
-/// extension like any other.
+/// The emergency number in `to`, after any dialling prefix. The national trunk prefix counts only if it starts with 0,
+/// which is also a common outside-line digit. In North America it is 1, and 1911 is an ordinary extension.
 pub fn emergency_service<'s>(site: &'s Site, to: &str) -> Option<&'s str> {
     let numbering = &site.numbering;
     let (trunk, abroad) = (&numbering.trunk_prefix, &numbering.international_prefix);
@@ -276,7 +270,7 @@ fn to_number(
     };
     match &number.hours {
         Some((hours, closed)) if !is_open(hours) => match closed {
-            // The greeting belongs to the target of the open hours.
+            // The greeting applies only to the open-hours target.
             AfterHoursAction::To(target) => to_target(target, None),
             AfterHoursAction::Told(language) => Destination::Closed(*language),
         },
@@ -295,13 +289,13 @@ pub fn outbound_route_for<'s>(site: &'s Site, by: Option<&Extension>, to: &str) 
     Some((rule, rule.rewrite(to)?))
 }
 
-/// Out to a number to which the dialled one leads, unless the only way is back.
+/// Routes `to` outbound, unless the only trunk would hairpin the call.
 fn to_trunk(site: &Site, from: &Caller, (dialled, to): (&str, &str)) -> Option<Destination> {
     let (rule, number) = outbound_route_for(site, from.extension.as_ref(), to)?;
     let back = hairpin_trunk(from, dialled, to);
     let mut trunks = rule.trunks.iter();
     let leads_out = trunks.any(|trunk| Some(&trunk.what) != back);
-    // No limit may stop a number that the route rewrites into an emergency number.
+    // A number that the route rewrites to an emergency number is an emergency call, exempt from limits.
     if leads_out && !rule.is_plain() && site.emergency.contains(&number) {
         return (dialled == to && can_dial_out(site, from)).then_some(Destination::Emergency { number });
     }

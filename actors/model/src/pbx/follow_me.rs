@@ -1,4 +1,4 @@
-//! Follow Me: further numbers that ring with an extension's own phones, at once or after a delay.
+//! Follow Me: further numbers that ring with an extension's own phones, immediately or after a delay.
 
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
@@ -13,13 +13,13 @@ use crate::time::TimeMs;
 pub struct FollowMe {
     /// Whether it is on. The other settings are kept while it is off.
     pub enabled: bool,
-    /// Outside numbers and extensions, as the extension would dial them.
+    /// External numbers and extensions, as the extension would dial them.
     pub numbers: Vec<String>,
     /// How long the extension's own phones ring alone, ms.
     pub delay_ms: u64,
     #[default(25_000)]
     pub ring_ms: u64,
-    /// Outside numbers need answer confirmation.
+    /// External numbers need answer confirmation.
     #[default(true)]
     pub confirm: bool,
 }
@@ -45,7 +45,7 @@ pub enum FollowMeError {
     TooManyNumbers,
     #[error("duplicate Follow Me number {0}")]
     Duplicate(String),
-    /// A number leads to no phone, or is barred.
+    /// A number is unroutable or barred.
     #[error(
         "invalid Follow Me number \"{0}\": use another extension, or an outside number that has a route and is not barred"
     )]
@@ -65,7 +65,7 @@ impl FollowMe {
     /// The settings after a change.
     ///
     /// # Errors
-    /// A value is out of range. Where the numbers lead is not checked here.
+    /// A value is out of range. The numbers' routability is not checked here.
     pub fn with_change(&self, change: FollowMeChange) -> Result<Self, FollowMeError> {
         let implied = change.numbers.as_ref().map(|numbers| !numbers.is_empty());
         let next = Self {
@@ -96,7 +96,7 @@ impl FollowMe {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FollowMeRing {
     pub extension: Extension,
-    /// How the call came there, if it was forwarded.
+    /// Set if the call was forwarded to this extension.
     pub via: Option<ForwardInfo>,
     pub since: TimeMs,
     /// When the delay ends; `None` once the numbers are dialled.

@@ -1,6 +1,6 @@
-//! Where an extension forwards its calls, and whether it wants to be disturbed.
+//! Call forwarding and DND settings of an extension.
 //!
-//! An extension that has set nothing has no row.
+//! An extension with default settings has no row.
 
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
@@ -10,16 +10,16 @@ use crate::limits;
 use crate::pbx::follow_me::FollowMe;
 
 named_enum! {
-    /// The calls that an extension forwards.
+    /// The condition of a forwarding rule.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum ForwardWhen {
-        /// All.
+        /// Unconditional.
         Always = "always",
-        /// Those that find it busy.
+        /// The extension is busy.
         Busy = "busy",
-        /// Those that nobody answers in time.
+        /// The ring timeout has expired.
         NoAnswer = "no_answer",
-        /// Those for which no phone can be reached.
+        /// No phone is reachable.
         Unreachable = "unreachable",
     }
 }
@@ -28,17 +28,17 @@ named_enum! {
 pub struct ForwardingRow {
     pub tenant: TenantId,
     pub extension: Extension,
-    /// The number to which all calls go.
+    /// Destination for unconditional forwarding.
     pub always: Option<String>,
-    /// The number for calls that find it busy.
+    /// Destination when busy.
     pub busy: Option<String>,
-    /// The number for calls that nobody answers in time.
+    /// Destination on no answer.
     pub no_answer: Option<String>,
-    /// How long its phones ring before that, ms.
+    /// Ring time before forwarding on no answer, ms.
     pub no_answer_ms: u64,
-    /// The number for calls for which no phone can be reached.
+    /// Destination when no phone is reachable.
     pub unreachable: Option<String>,
-    /// Its phones do not ring; callers find it busy.
+    /// The phones do not ring, and callers get busy.
     pub do_not_disturb: bool,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub follow_me: FollowMe,
@@ -47,17 +47,17 @@ pub struct ForwardingRow {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "ForwardWish")]
 pub struct ForwardRequest {
-    /// Forwards that are not named end.
+    /// Clears all rules that `changes` does not set.
     pub anew: bool,
     pub changes: Vec<ForwardChange>,
-    /// How long phones ring before a call counts as unanswered, ms; `None` leaves it.
+    /// Ring time before forwarding on no answer, ms; `None` leaves it unchanged.
     pub no_answer_ms: Option<u64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForwardChange {
     pub when: ForwardWhen,
-    /// The number to which they go; `None` ends the forward.
+    /// The destination; `None` cancels the rule.
     pub to: Option<String>,
 }
 
@@ -86,7 +86,7 @@ impl ForwardingRow {
         to.as_deref()
     }
 
-    /// True if it says nothing that differs from an extension without a row.
+    /// True if all settings are at their defaults, so that no row is needed.
     pub fn is_empty(&self) -> bool {
         let forwards = ForwardWhen::ALL.iter().any(|when| self.target_for(*when).is_some());
         !forwards

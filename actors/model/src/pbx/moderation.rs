@@ -17,25 +17,25 @@ pub const MUTE_ALL: &str = "*5";
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Moderation {
     pub language: Language,
-    /// Everybody in the room.
+    /// All participants, including moderators.
     pub seats: BTreeMap<LegId, Seat>,
     /// Participants hear music until a moderator arrives.
     pub is_waiting: bool,
     /// Only moderators may enter.
     pub is_locked: bool,
-    /// Only moderators are heard.
+    /// Only moderators are audible.
     pub is_all_muted: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Seat {
-    /// It entered the moderator PIN.
+    /// Entered the moderator PIN.
     pub is_moderator: bool,
-    /// It has muted itself.
+    /// Self-muted.
     pub is_muted: bool,
-    /// The prompt that it hears instead of the conference.
+    /// A prompt that plays instead of the conference audio.
     pub prompt: Option<Announcement>,
-    /// It is disconnected after that prompt, and at this time at the latest.
+    /// If set, the leg is disconnected after the prompt, or at this time at the latest.
     pub leaves_by: Option<TimeMs>,
 }
 

@@ -1,18 +1,18 @@
-//! Parking places: numbers of the house at which a party waits until somebody dials the same number.
+//! Call parking: slots are internal numbers at which a call waits until a user dials the same number.
 
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
-/// A parking place.
+/// A parking slot.
 #[derive(Clone, Debug, SmartDefault, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ParkSpec {
-    /// How long a party stays there before it comes back to the one that parked it, ms.
+    /// Parking timeout, after which the call returns to the parker, ms.
     #[default(120_000)]
     pub return_ms: u64,
-    /// The number that parks in the first free slot of those that share it.
+    /// The parking lot's number, which parks a call in the lot's first free slot.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub lot: Option<String>,
-    /// A parker who could not hear the slot is called with it.
+    /// Calls the parker back to announce the slot, if they could not hear it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub announce_call: bool,
 }

@@ -1,7 +1,6 @@
-//! Phones that do not answer: registered or fixed, but silent to OPTIONS or INVITE.
+//! Unreachable phones: registered or static, but not responding to OPTIONS or INVITE.
 //!
-//! Only a change is committed. A row stands for a phone that fails; one that answers has
-//! none.
+//! Only transitions are committed, and only unreachable phones have a row.
 
 use std::fmt;
 
@@ -10,11 +9,11 @@ use serde::{Deserialize, Serialize};
 use crate::ids::{AgentId, Extension, TenantId};
 use crate::time::TimeMs;
 
-/// A phone that is checked, by the entry of the site file it belongs to.
+/// Identifies a monitored phone by its site file entry.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum PhoneName {
     Extension(Extension),
-    /// An agent's fixed device.
+    /// An agent's static device.
     Agent(AgentId),
 }
 
@@ -27,13 +26,12 @@ impl fmt::Display for PhoneName {
     }
 }
 
-/// A phone that fails.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "FailingRow")]
 pub struct UnreachablePhoneRow {
     pub tenant: TenantId,
     pub phone: PhoneName,
-    /// Its last answer, a SIP status; 408 if there was none.
+    /// The last SIP response status; 408 if there was no response.
     pub status: u16,
     pub since: TimeMs,
 }

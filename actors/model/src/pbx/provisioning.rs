@@ -1,8 +1,7 @@
-//! Phones that get their settings from the exchange, as rows.
+//! Auto-provisioned phones.
 //!
-//! Each of them has a login of its own. So other phones of the same extension keep their passwords,
-//! and a phone that is removed cannot log in any more. Its password is made when the phone fetches
-//! its settings, and is given out once.
+//! Each phone has its own SIP credentials, so removing one revokes its access without affecting other phones of the
+//! extension. The password is generated when the phone fetches its configuration, and is served only once.
 
 use std::net::IpAddr;
 
@@ -13,25 +12,24 @@ use crate::limits;
 use crate::site::{Site, Target};
 use crate::time::TimeMs;
 
-/// A phone as an administrator describes it.
+/// A phone as configured by an administrator.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PhoneSpec {
     pub mac: Mac,
     pub tenant: TenantId,
     /// The extensions of its lines, in order.
     pub extensions: Vec<Extension>,
-    /// Its model, which decides about the form of its settings.
+    /// The model, which determines the configuration format.
     pub model: String,
-    /// The name of the person or place; may be empty.
+    /// The user's name or the location; may be empty.
     pub label: String,
-    /// The targets of its lamp keys; none means those of the site.
+    /// BLF key targets; if empty, the site's defaults apply.
     pub lamps: Vec<Target>,
-    /// It answers every call by itself.
     pub auto_answer: bool,
 }
 
 impl PhoneSpec {
-    /// Checks what can be checked without the site.
+    /// Runs the checks that do not need the site.
     pub fn validate(&self) -> Result<(), String> {
         let mac = self.mac;
         let (lines, most) = (self.extensions.len(), limits::PHONE_LINES);
@@ -64,7 +62,7 @@ impl PhoneSpec {
         Ok(())
     }
 
-    /// The first extension or lamp that is not in the site, as a refusal names it.
+    /// Describes the first extension or BLF target that the site lacks, for an error message.
     pub fn unknown_reference(&self, site: &Site) -> Option<String> {
         let is_known = |one: &Extension| site.extensions.contains_key(one);
         let lamps = self.lamps.iter().filter_map(|lamp| match lamp {
@@ -87,16 +85,16 @@ impl PhoneSpec {
     }
 }
 
-/// A phone that gets its settings from the exchange.
+/// A provisioned phone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PhoneRow {
     pub spec: PhoneSpec,
     pub added_at: TimeMs,
-    /// The name of the token with which it was added.
+    /// The name of the token that added it.
     pub added_by: String,
-    /// It gets a new password with the settings it fetches next.
+    /// The next configuration fetch generates a new password.
     pub is_due: bool,
-    /// When it last got a password.
+    /// The last password fetch.
     pub fetched: Option<PasswordFetch>,
 }
 
@@ -108,8 +106,8 @@ pub struct PasswordFetch {
 }
 
 impl PhoneRow {
-    /// True if an address gets the password at `now`: it is due, or this address got it a moment
-    /// ago, and the answer may have been lost.
+    /// True if `from` may fetch the password: a new one is due, or this address has just fetched it and the response
+    /// may have been lost.
     pub fn can_fetch_password(&self, from: IpAddr, now: TimeMs) -> bool {
         let got = self.fetched.filter(|fetch| fetch.from == from);
         let got_just_now = got.is_some_and(|fetch| now < fetch.at.plus(limits::PHONE_REFETCH_MS));

@@ -12,9 +12,9 @@ use crate::time::TimeMs;
 /// One contact of a phone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Binding {
-    /// Contact URI as the phone gave it.
+    /// The Contact URI as sent by the phone.
     pub contact: String,
-    /// How the REGISTER came.
+    /// The flow on which the REGISTER arrived.
     pub flow: FlowRef,
     /// Call-ID of the last REGISTER that touched it.
     pub call_id: String,
@@ -25,9 +25,9 @@ pub struct Binding {
     pub q: u16,
     /// `+sip.instance` and `reg-id` of RFC 5626, when given.
     pub instance: Option<(String, u32)>,
-    /// When the phone registered last.
+    /// Time of the last REGISTER.
     pub seen_at: TimeMs,
-    /// True if the phone has not responded at all to a call since then.
+    /// A call since the last REGISTER got no response at all.
     pub is_silent: bool,
     /// See [`ContactRequest::server`].
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -50,19 +50,16 @@ impl Binding {
         remote == Some(self.flow.remote) && target.uri == self.contact
     }
 
-    /// True when this request only checks whether a second server is there. Some phones do that by
-    /// removing a contact that they never registered at that server. A phone that really leaves
-    /// does so where it registered, or goes on with the Call-ID of its registration (RFC 3261
-    /// §10.2).
+    /// True if the request only probes a secondary server. Some phones do that by removing a contact that they never
+    /// registered there. A real de-registration goes to the original server, or reuses the registration's Call-ID (RFC
+    /// 3261 §10.2).
     fn is_checked_by(&self, wish: &Register) -> bool {
         self.call_id != wish.call_id && self.flow.local.ip() != wish.flow.local.ip()
     }
 
-    /// True when `wish` names the same phone: same instance and flow number, or the same contact.
-    /// Phones behind two home routers may have the same contact, so two instances with one contact
-    /// are the same phone only if it calls from the same address, through the same proxies: then it
-    /// has forgotten its first instance. One instance with two flow numbers has two contacts (RFC
-    /// 5626).
+    /// True if `request` refers to this binding: the same instance and `reg-id`, or the same contact. Phones behind
+    /// different NATs may share a contact, so two instances with one contact match only if the source address and path
+    /// do too; the phone has then changed its instance id. One instance with two `reg-id`s has two bindings (RFC 5626).
     fn is_same(&self, wish: &ContactRequest, flow: &FlowRef) -> bool {
         let same_contact = self.contact == wish.contact;
         match (&self.instance, &wish.instance) {
@@ -76,23 +73,23 @@ impl Binding {
     }
 }
 
-/// One contact in a REGISTER, with the request for it.
+/// One Contact of a REGISTER, with its parameters.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "ContactWish")]
 pub struct ContactRequest {
     pub contact: String,
-    /// Wanted lifetime, s; 0 removes the binding.
+    /// Requested expiry, s; 0 removes the binding.
     pub expires_s: u32,
     /// Preference, 0 to 1000.
     pub q: u16,
     /// `+sip.instance` and `reg-id`.
     pub instance: Option<(String, u32)>,
-    /// Where the phone takes calls, when that is not where its REGISTER came from.
+    /// The address at which the phone receives calls, if it differs from the REGISTER's source.
     pub listens_at: Option<SocketAddr>,
-    /// The phone only wants to know whether this server answers; nothing changes.
+    /// The phone is only probing this server; no binding changes.
     pub is_check: bool,
-    /// The name by which the phone knows this exchange, if it is neither an address nor a domain of the site. The
-    /// phone writes it into the numbers to which it passes calls on.
+    /// The host name that the phone uses for this PBX, if it is neither an IP address nor a site domain. The phone puts
+    /// it in the URIs to which it transfers or forwards calls.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub server: Option<String>,
     /// The session or token of an agent desktop's softphone. The binding ends with it.
@@ -104,7 +101,7 @@ pub struct ContactRequest {
 }
 
 impl ContactRequest {
-    /// Its own User-Agent, or that of the binding that it refreshes.
+    /// The request's User-Agent, or that of the binding that it refreshes.
     fn user_agent_after(&self, previous: Option<&Binding>, call_id: &str) -> Option<String> {
         let refreshed = previous.filter(|binding| binding.call_id == call_id);
         self.user_agent.clone().or_else(|| refreshed?.user_agent.clone())
@@ -115,11 +112,11 @@ impl ContactRequest {
 pub struct Register {
     pub tenant: TenantId,
     pub extension: Extension,
-    /// How it came.
+    /// The flow on which the REGISTER arrived.
     pub flow: FlowRef,
     pub call_id: String,
     pub cseq: u32,
-    /// Contacts; empty with `remove_all` unset asks for the list only.
+    /// If empty and `remove_all` is unset, the REGISTER only queries the bindings.
     pub contacts: Vec<ContactRequest>,
     /// `Contact: *` with `Expires: 0`.
     pub remove_all: bool,
@@ -132,40 +129,38 @@ pub struct RegistrationRow {
     pub extension: Extension,
     /// Its bindings, oldest first.
     pub bindings: Vec<Binding>,
-    /// True once a contact had to leave for a newer one, until there is room again.
+    /// Set when a binding is evicted, and cleared once the extension is below the limit again.
     pub is_crowded: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RegisterResult {
-    /// The contacts of its extension.
+    /// The extension's updated bindings.
     pub row: RegistrationRow,
-    /// The contact that had to leave, if it is the first since the extension had fewer than it may.
-    /// Later ones are not reported.
+    /// The evicted contact. Only the first eviction since the extension reached the limit is reported.
     pub displaced: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RegisterRejection {
-    /// An older CSeq of the same Call-ID (RFC 3261 §10.3 step 7): answered 500.
+    /// An older CSeq with the same Call-ID (RFC 3261 §10.3 step 7); the response is 500.
     OutOfOrder,
-    /// It names more contacts than an extension may have: answered 403.
+    /// More contacts than an extension may have; the response is 403.
     TooMany,
 }
 
 impl RegistrationRow {
-    /// True if a phone of the extension knows this exchange by that name.
+    /// True if one of the extension's phones uses this host name for the PBX.
     pub fn uses_server_name(&self, name: &str) -> bool {
         let mut servers = self.bindings.iter().filter_map(|one| one.server.as_ref());
         servers.any(|server| server.eq_ignore_ascii_case(name))
     }
 
-    /// The row after `wish`, which is carried out completely or not at all.
+    /// Applies a REGISTER atomically and returns the new row.
     ///
-    /// If the extension then has too many contacts, older ones leave: those that did not answer a
-    /// call first, then the least recently refreshed one of the host with the most. So a program
-    /// that takes a new port at each start never locks itself out, and one that fills all places
-    /// from its host displaces only its own.
+    /// Above the limit, older bindings are evicted: unresponsive ones first, then the least recently refreshed one of
+    /// the host with the most bindings. A softphone that uses a new port at each start therefore never locks itself
+    /// out, and a host that fills all slots evicts only its own bindings.
     pub fn with_register(&self, wish: &Register, now: TimeMs) -> Result<RegisterResult, RegisterRejection> {
         let mut bindings = self.bindings.clone();
         bindings.retain(|binding| binding.expires_at > now);
@@ -241,7 +236,7 @@ impl RegistrationRow {
     }
 }
 
-/// Which contact leaves for those of this REGISTER; `None` if all are its own.
+/// The index of the binding to evict for this REGISTER; `None` if all of them came from it.
 fn first_to_leave(bindings: &[Binding], wish: &Register) -> Option<usize> {
     let host = |binding: &Binding| binding.flow.remote.ip();
     let others =
@@ -295,7 +290,7 @@ mod tests {
         }
     }
 
-    /// Carries out a REGISTER, and returns the contact that is reported as displaced.
+    /// Applies a REGISTER, and returns the contact reported as displaced.
     fn register(row: &mut RegistrationRow, wish: &Register, now: TimeMs) -> Result<Option<String>, RegisterRejection> {
         let done = row.with_register(wish, now)?;
         *row = done.row;
@@ -373,7 +368,7 @@ mod tests {
         assert!(row.bindings.is_empty());
     }
 
-    /// A REGISTER with one contact, at a port of 127.0.0.`host`.
+    /// A REGISTER with one contact, sent from 127.0.0.`host`.
     fn from(host: u8, port: u16) -> Register {
         let contact = format!("sip:1001@127.0.0.{host}:{port}");
         let mut wish = wish(1, &[(&contact, 3_600)]);

@@ -5,14 +5,14 @@ use serde::{Deserialize, Serialize};
 use crate::call::ForwardInfo;
 use crate::ids::GroupName;
 
-/// A ring group whose members ring for a call.
+/// The ring group that is currently ringing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupRing {
     pub name: GroupName,
-    /// How many of its members had their turn.
+    /// Members rung so far.
     pub rung: usize,
-    /// How many groups the call has come to in a row.
+    /// Consecutive ring groups that the call has entered.
     pub groups: usize,
-    /// How the call came to the group, if it was forwarded.
+    /// Set if the call was forwarded to the group.
     pub forwarded: Option<ForwardInfo>,
 }

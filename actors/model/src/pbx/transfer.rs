@@ -1,4 +1,4 @@
-//! Blind and attended transfers, in the rows of calls and CDRs.
+//! Blind and attended transfers, as stored in call rows and CDRs.
 
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
@@ -8,28 +8,28 @@ use crate::ids::{AgentId, CallId, LegId, QueueName};
 use crate::limits;
 use crate::time::TimeMs;
 
-/// A transfer that one party of a call asked for.
+/// A transfer requested by one party of a call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Transfer {
-    /// The leg of that party.
+    /// The transferor's leg.
     pub leg: LegId,
-    /// Number of the request within the leg; reports about the transfer name it. 0 if the phone has
-    /// not asked: it gets no reports, and is let go as soon as the transfer has succeeded.
+    /// The REFER's sequence number within the leg, which its NOTIFYs carry. 0 if the phone sent no request: it then
+    /// gets no NOTIFYs, and is released as soon as the transfer succeeds.
     pub request: u32,
-    /// Extension of that party, or the agent's name at a device without one.
+    /// The transferor's extension, or the agent's name on a device without one.
     pub by: String,
     pub to: String,
-    /// When it was asked for.
+    /// Time of the request.
     pub at: TimeMs,
     pub progress: TransferProgress,
-    /// When it had come so far.
+    /// When `progress` last changed.
     pub since: TimeMs,
-    /// The talk that it ended.
+    /// The handling period that the transfer ended.
     pub talk: Option<Talk>,
-    /// The call in which the third party was asked first.
+    /// The separate consultation call, if any.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub consult: Option<CallId>,
-    /// The third party is asked in this call, before the other one is passed on.
+    /// The target is consulted within this call before the transfer completes.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub asks_first: bool,
 }
@@ -67,15 +67,15 @@ named_enum! {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Progress")]
 pub enum TransferProgress {
-    /// Phones ring for the party passed on.
+    /// The target is ringing.
     Rings,
-    /// Nobody answered, for this reason; the phones of the party that asked ring again.
+    /// The target failed with this cause, and the transferor is being recalled.
     Returns(Cause),
-    /// It succeeded ([`Cause::NORMAL`]), or failed for this reason.
+    /// Succeeded ([`Cause::NORMAL`]), or failed with this cause.
     Over(Cause),
 }
 
-/// The latest talk of a call, or the wait for one.
+/// The part of a call between transfers, with the queue wait that preceded it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Talk {
     pub queue: Option<QueueName>,
@@ -85,7 +85,7 @@ pub struct Talk {
     pub talk_ms: u64,
 }
 
-/// An agent who talks with the customer without being the call's agent: in a conference, or on a second line.
+/// An agent connected to the customer without being the call's agent: in a conference, or on a second line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReceivingAgent {
     pub agent: AgentId,
@@ -97,11 +97,11 @@ pub struct ReceivingAgent {
     pub since: TimeMs,
 }
 
-/// A report to the phone that asked for a transfer.
+/// Transfer progress, sent to the transferor in a NOTIFY.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TransferReport {
     pub request: u32,
-    /// SIP status: 100 while phones ring, then the outcome.
+    /// SIP status: 100 while the target rings, then the final status.
     pub status: u16,
 }
 
@@ -111,7 +111,7 @@ impl Transfer {
         has_failed && self.talk.is_none()
     }
 
-    /// When the phone of the party that passed the other one on is let go.
+    /// When the transferor's leg is released.
     pub fn left_by(&self) -> TimeMs {
         let patience = if self.request == 0 { 0 } else { limits::TRANSFER_LEFT_MS };
         self.since.plus(patience)
@@ -127,7 +127,7 @@ impl Transfer {
 }
 
 impl Talk {
-    /// The latest talk of a call as it is now.
+    /// A snapshot of the call's latest conversation.
     pub fn for_call(call: &CallRow, now: TimeMs) -> Self {
         let until = call.talk_ended_at.unwrap_or(now);
         let lasts = |answered_at| until.since(answered_at).saturating_sub(call.alone_ms);
@@ -143,7 +143,7 @@ impl Talk {
 }
 
 impl CallRow {
-    /// Puts a leg before all others: phones ring for the first one.
+    /// Moves a leg to the front, making it the caller for subsequent ringing.
     pub fn move_leg_first(&mut self, leg: LegId) {
         if let Some(place) = self.legs.iter().position(|one| one.id == leg) {
             let leg = self.legs.remove(place);
@@ -151,21 +151,19 @@ impl CallRow {
         }
     }
 
-    /// True while phones ring for a party that was passed on.
+    /// True while a transfer is ringing or recalling.
     pub fn is_transferring(&self) -> bool {
         let last = self.transfers.last();
         last.is_some_and(|last| !matches!(last.progress, TransferProgress::Over(_)))
     }
 
-    /// True while the phones of the party that passed the other one on ring again, because nobody took
-    /// it.
+    /// True while the transferor is being recalled after a failed transfer.
     pub fn is_recalling(&self) -> bool {
         let last = self.transfers.last();
         last.is_some_and(|last| matches!(last.progress, TransferProgress::Returns(_)))
     }
 
-    /// True for the party that phones ring for and queues serve: the caller, or the one that was
-    /// passed on last.
+    /// True for the party that is being routed or queued: the caller, or the latest transferee.
     pub fn is_served_leg(&self, leg: &LegRow) -> bool {
         match self.caller() {
             Some(first) if !self.transfers.is_empty() || self.callee().is_some() => first.id == leg.id,
@@ -173,8 +171,8 @@ impl CallRow {
         }
     }
 
-    /// The far end of a leg has resumed the talk. If its last transfer failed, it knows: when it
-    /// hangs up, that is the end of the talk.
+    /// Called when a leg resumes the call after a failed transfer. This ends the grace period, so a later hang-up ends
+    /// the call.
     pub fn acknowledge_failed_transfer(&mut self, leg: LegId) {
         let last = self.transfers.last_mut().filter(|last| last.leg == leg);
         if let Some(last) = last.filter(|last| last.had_no_effect()) {
@@ -182,7 +180,7 @@ impl CallRow {
         }
     }
 
-    /// When the phones began to ring that ring now; legs from before say nothing about them.
+    /// Start of the current ring attempt. Earlier legs do not belong to it.
     pub fn ringing_since(&self) -> TimeMs {
         let last = self.transfers.last();
         let passed_on = last.map_or(TimeMs::default(), |last| last.since);
@@ -194,7 +192,7 @@ impl CallRow {
         self.transfers.iter().filter_map(|one| one.talk.as_ref())
     }
 
-    /// The last talk of an agent who is in this call, or has passed its caller on.
+    /// The latest handling period of an agent who is in this call or has transferred it.
     pub fn talk_of(&self, agent: &AgentId, now: TimeMs) -> Talk {
         let ended = self.transferred_talks().rev();
         let mut own = ended.filter(|talk| talk.agent.as_ref() == Some(agent));
@@ -204,19 +202,19 @@ impl CallRow {
         }
     }
 
-    /// True when an agent who talked here has passed the caller on.
+    /// True if this agent handled the call and transferred it.
     pub fn was_transferred_by(&self, agent: &AgentId) -> bool {
         self.transferred_talks().any(|talk| talk.agent.as_ref() == Some(agent))
     }
 
-    /// The queue to which the caller goes back when this leg ends with `cause`: the phone of the
-    /// agent who served the caller has died. `None` if the talk is over with the leg.
+    /// The queue to requeue the caller in if this leg ends with `cause`, which applies when the agent's phone has
+    /// stopped responding. `None` if the call ends with the leg.
     pub fn requeue_target(&self, leg: LegId, cause: Cause) -> Option<&QueueName> {
         let queue = self.origin_queue(leg);
         queue.filter(|_| cause == Cause::SILENCE)
     }
 
-    /// The queue to which the caller can go back from the agent at this leg.
+    /// The queue that the caller can return to from the agent on this leg.
     pub fn origin_queue(&self, leg: LegId) -> Option<&QueueName> {
         let is_agents = |leg: &LegRow| matches!(leg.role, LegRole::Agent(_));
         let is_served = self.leg(leg).is_some_and(is_agents);
@@ -228,7 +226,7 @@ impl CallRow {
         visit.map(|visit| &visit.queue)
     }
 
-    /// The report to the far end of a leg on the last transfer it asked for.
+    /// The progress of the last transfer that this leg requested.
     pub fn transfer_report_for(&self, leg: LegId) -> Option<TransferReport> {
         let asked = |one: &&Transfer| one.leg == leg && one.request != 0;
         let mut own = self.transfers.iter().rev().filter(asked);

@@ -1,4 +1,4 @@
-//! The row of a review, and the commands that change it.
+//! The review row, and the commands that change it.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -10,7 +10,7 @@ use super::scorecard::{CriterionRatings, Grade, Scorecard};
 use crate::ids::{AgentId, CallId, ClientName, InteractionId, QueueName, RecordingId, ReviewId, TenantId};
 use crate::time::TimeMs;
 
-/// The channel of calls.
+/// The channel name for calls.
 pub const VOICE: &str = "voice";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -51,7 +51,7 @@ impl fmt::Display for Contact {
 pub enum Origin {
     /// A supervisor added it.
     Manual,
-    /// This sampling rule drew it.
+    /// Selected by this sampling rule.
     Sampling(String),
     /// This keyword rule matched its transcript.
     Keyword(String),
@@ -133,7 +133,7 @@ pub struct Evaluation {
     pub by: String,
     pub at: TimeMs,
     pub answers: CriterionRatings,
-    /// Their result.
+    /// The result of `answers`.
     pub grade: Grade,
     pub feedback: String,
 }
@@ -171,7 +171,7 @@ pub struct ReviewRow {
     pub origins: BTreeSet<Origin>,
     pub opened_at: TimeMs,
     pub scorecard: String,
-    /// The scorecard as it was then.
+    /// A snapshot of the scorecard from when the review was opened.
     pub form: Scorecard,
     pub state: ReviewState,
     /// The score and its revisions, or one per reviewer in a calibration.
@@ -185,7 +185,7 @@ pub struct ReviewRow {
 }
 
 impl ReviewRow {
-    /// The evaluation in force; a calibration has none.
+    /// The current evaluation; a calibration has none.
     pub fn current(&self) -> Option<&Evaluation> {
         self.evaluations.last().filter(|_| self.state.is_published())
     }
@@ -205,7 +205,7 @@ impl ReviewRow {
     }
 }
 
-/// Puts a contact up for review. It joins an existing review of the same agent and scorecard.
+/// Submits a contact for review. It joins an existing review of the same agent and scorecard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReviewRequest {
     pub contact: Contact,
@@ -221,7 +221,7 @@ pub struct ReviewRequest {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ReviewChange {
     Open(ReviewRequest),
-    /// Changes one, as the command's author.
+    /// Acts on a review as the command's author.
     Act(ReviewId, ReviewAction),
 }
 
@@ -250,7 +250,7 @@ pub enum ReviewAction {
     Delete,
 }
 
-/// What the command being applied leaves for review intake.
+/// Review work collected while a command is applied.
 #[derive(Debug, Default)]
 pub struct ReviewIntake {
     /// Contacts that have ended, or have a new outcome or survey score.

@@ -24,12 +24,12 @@ pub struct ScoreRow {
     /// `voice` or a digital channel.
     pub channel: String,
     pub scorecard: String,
-    /// Who gave the score in force.
+    /// The author of the current score.
     pub reviewer: String,
     pub grade: Grade,
     /// The results of the criteria that applied.
     pub criteria: BTreeMap<String, Grade>,
-    /// The reviewed call or conversation, from feature level 3. It decides which holder of a reused name gets the score.
+    /// The reviewed call or conversation, from feature level 3. It decides which owner of a reused name gets the score.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub contact: Option<Contact>,
 }
@@ -70,12 +70,12 @@ pub fn scores<R: RowsRead + ?Sized>(rows: &R, from: TimeMs, to: TimeMs) -> impl 
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScoreSum {
-    /// Their number.
+    /// The number of reviews.
     pub reviews: u64,
-    /// Their sum.
+    /// The sum of their scores.
     pub permille: u64,
     pub passed: u64,
-    /// Those with a critical error.
+    /// Reviews with a critical error.
     pub critical: u64,
 }
 
@@ -92,7 +92,7 @@ impl ScoreSum {
         self.permille.checked_div(self.reviews)
     }
 
-    /// The share that passed, in thousandths.
+    /// The pass rate, in thousandths.
     pub fn pass_rate(&self) -> Option<u64> {
         (self.passed * 1_000).checked_div(self.reviews)
     }

@@ -126,7 +126,7 @@ impl Criterion {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct SamplingRule {
     pub scorecard: String,
-    /// The share of matching contacts.
+    /// The percentage of matching contacts.
     #[default(100)]
     pub percent: u64,
     /// Reviews per agent within `days`.
@@ -151,7 +151,7 @@ pub struct SamplingRule {
 }
 
 impl SamplingRule {
-    /// True if a contact is in the sample. The hash includes the rule's name, so that rules draw independently.
+    /// True if a contact is in the sample. The hash includes the rule's name, so that rules sample independently.
     pub fn is_sampled(&self, name: &str, contact: u64) -> bool {
         let hash = blake3::hash(&[name.as_bytes(), &contact.to_be_bytes()[..]].concat());
         let [a, b, c, d, ..] = *hash.as_bytes();

@@ -9,7 +9,7 @@ use crate::ports::{RowsRead, Table};
 use crate::scan::scan_all;
 use crate::time::TimeMs;
 
-/// When a sampling rule has recently drawn an agent's contacts.
+/// The times at which a sampling rule recently selected an agent's contacts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SamplingQuotaRow {
     /// Oldest first.

@@ -13,7 +13,7 @@ pub struct ArchiveObject {
     pub bytes: u64,
     /// Samples per channel.
     pub samples: u64,
-    /// Places where audio is missing.
+    /// Gaps in the audio.
     pub gaps: Vec<ArchivedGap>,
     /// True once it was uploaded and read back.
     pub is_verified: bool,

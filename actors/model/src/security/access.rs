@@ -1,8 +1,8 @@
-//! Access tokens, their roles, and the audit trail, as rows.
+//! Access tokens, their roles, and the audit trail.
 //!
-//! Of a token only the hash of its secret is stored, so nobody can read a token from the state, a
-//! backup or the log. AMI's MD5 login needs the secret itself, so AMI tokens also store it encrypted.
-//! A token never gets another role, agent or queues: it is revoked, and another one is made.
+//! Only the hash of a token's secret is stored, so it cannot be recovered from the state, a backup or the log. AMI's
+//! MD5 login needs the secret itself, so AMI tokens also store it encrypted. A token's role, agent and queues are
+//! immutable: to change them, revoke it and create another.
 
 use std::collections::BTreeSet;
 
@@ -21,16 +21,16 @@ pub const ADMIN: &str = "admin";
 pub const TEAM_LEAD: &str = "team_lead";
 
 named_enum! {
-    /// The purpose of a token.
+    /// A token's role.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum Role {
-        /// Everything.
+        /// Full access.
         Admin = "admin",
-        /// Leads agents: sees queues, calls and customers, and acts on them.
+        /// Views and manages agents, queues, calls and customers.
         Supervisor = "supervisor",
-        /// Works at the phone: own state, own calls.
+        /// Controls only the agent's own state and calls.
         Agent = "agent",
-        /// Reads lists and figures; for wallboards and monitoring.
+        /// Read-only access to lists and statistics, for wallboards and monitoring.
         Reader = "reader",
         /// Has an extension but no agent, and uses the portal.
         User = "user",
@@ -41,11 +41,11 @@ named_enum! {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenRow {
-    /// Its id, which the token itself begins with.
+    /// Also the prefix of the token string.
     pub id: TokenId,
     pub spec: TokenSpec,
     pub created_at: TimeMs,
-    /// The name of the token with which it was made.
+    /// The name of the token that created it.
     pub created_by: String,
     pub ends_at: Option<TimeMs>,
     /// True for a login session of the user with its name.
@@ -70,7 +70,7 @@ pub struct TokenOptions {
 }
 
 impl TokenRow {
-    /// The name under which its commands are noted: its own, else its id.
+    /// The name recorded for its commands: its name, or else its id.
     pub fn label(&self) -> String {
         if self.spec.name.is_empty() { self.id.to_string() } else { self.spec.name.clone() }
     }
@@ -80,17 +80,17 @@ impl TokenRow {
     }
 }
 
-/// The properties of a token, chosen when it is made.
+/// A token's properties, fixed at creation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenSpec {
     /// The tenant whose queues, agents and calls it is for.
     pub tenant: TenantId,
-    /// The name of a person or program; may be empty.
+    /// The name of a person or API client; may be empty.
     pub name: String,
     pub role: Role,
-    /// The agent who uses it; needed for the role of an agent, and for no other.
+    /// Required for the agent role, and not allowed for any other.
     pub agent: Option<AgentId>,
-    /// The queues it is limited to; none means no limit. For supervisors and readers.
+    /// The queue scope of a supervisor or reader; empty means unrestricted.
     pub queues: BTreeSet<QueueName>,
     /// BLAKE3 of its secret.
     pub hash: [u8; 32],
@@ -157,7 +157,7 @@ impl TokenSpec {
             && (self.role != other.role || self.agent != other.agent || self.extension != other.extension)
     }
 
-    /// Checks what can be checked without the site.
+    /// Runs the checks that do not need the site.
     pub fn validate(&self) -> Result<(), String> {
         if self.name.len() > limits::TOKEN_NAME_BYTES {
             let most = limits::TOKEN_NAME_BYTES;
@@ -166,7 +166,7 @@ impl TokenSpec {
         if self.name.chars().any(char::is_control) || self.name.trim() != self.name {
             return Err("the name of the token has control characters or blanks around it".into());
         }
-        // The audit trail names people by their tokens.
+        // The audit trail identifies authors by token name.
         if self.name == ADMIN || self.name.parse::<TokenId>().is_ok() {
             let name = &self.name;
             return Err(format!("\"{name}\" is the name of another token"));
@@ -201,21 +201,21 @@ impl TokenSpec {
     }
 }
 
-/// The token with which a command was given.
+/// The token that authorised a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Author {
     Admin {
-        /// How often the admin token had been renewed.
+        /// The number of admin token rotations so far.
         renewals: u64,
     },
-    /// A token that was made by command.
+    /// A token created through the API.
     Token(TokenId),
 }
 
-/// A command of a person or program, in the audit trail.
+/// An audit trail entry for a command from a user or API client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditRow {
-    /// Time of the commit.
+    /// Commit time.
     pub at: TimeMs,
     /// The name of the token.
     pub by: String,
@@ -223,9 +223,9 @@ pub struct AuditRow {
     pub token: Option<TokenId>,
     /// The operation, such as `agent pause`.
     pub what: String,
-    /// The thing it was done to; may be empty.
+    /// The object of the operation; may be empty.
     pub on: String,
-    /// Why it was refused; `None` when it was done.
+    /// The rejection reason; `None` on success.
     pub refused: Option<String>,
     /// The author's reason for the change.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]

@@ -1,5 +1,4 @@
-//! Sources that are held back for a while, on every node: after many wrong passwords, after a search for
-//! accounts, or by hand.
+//! Temporary cluster-wide bans of source addresses: for password guessing, for account scanning, or manual.
 
 use std::net::{IpAddr, Ipv6Addr};
 
@@ -10,8 +9,8 @@ use strowger_types::named_enum;
 use crate::ids::NodeId;
 use crate::time::TimeMs;
 
-/// The address that stands for one source: an IPv4 address, or the /64 of an IPv6 address, since a customer
-/// of any provider has at least a whole /64.
+/// Normalises an address to its source: an IPv4 address, or the /64 of an IPv6 address, since any ISP customer controls
+/// at least a /64.
 pub fn source_of(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V4(address) => address.into(),
@@ -19,7 +18,7 @@ pub fn source_of(address: IpAddr) -> IpAddr {
     }
 }
 
-/// The network that a ban by hand concerns: in whole sources, and with IPv4 addresses written as such.
+/// Normalises the network of a manual ban: widens it to whole sources, and converts IPv4-mapped addresses to IPv4.
 pub fn banned_network(network: IpNet) -> IpNet {
     let network = network.trunc();
     let (address, prefix) = (network.addr(), network.prefix_len());
@@ -33,91 +32,89 @@ pub fn banned_network(network: IpNet) -> IpNet {
 }
 
 named_enum! {
-    /// The reason for which a source is held back.
+    /// Why a source is banned.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     #[serde(rename = "Offence")]
     pub enum BanReason {
-        /// Wrong passwords.
+        /// Password guessing.
         Guesses = "wrong passwords",
-        /// Many requests that were asked for a password and never gave one.
+        /// Many requests whose authentication challenge was never answered.
         Scan = "scan",
-        /// Somebody has given the ban by hand.
+        /// Added by an operator.
         ByHand = "by hand",
-        /// Wrong passwords for many accounts, perhaps the same one for all of them.
+        /// Wrong passwords for many accounts, as in password spraying.
         ManyAccounts = "many accounts",
     }
 }
 
 named_enum! {
-    /// How far a source is held back.
+    /// The severity of a ban.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     #[serde(rename = "Hold")]
     pub enum BanLevel {
-        /// Passwords of one account are not checked there. Others log in as always.
+        /// The source cannot authenticate as one account. Other accounts are unaffected.
         Account = "account",
-        /// Senders that nobody knows have little room. Phones that are known go on.
+        /// Unknown senders are rate-limited. Known phones are unaffected.
         Slowed = "slowed",
-        /// The same, and passwords are checked only for extensions that have a phone there.
+        /// Throttled, and only extensions that already have a phone at the source may authenticate.
         Logins = "logins",
-        /// Nothing is taken from senders that nobody knows.
+        /// All traffic from unknown senders is dropped.
         Banned = "banned",
     }
 }
 
-/// A source that a node has noticed.
+/// A suspicious source detected by a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Suspect {
-    /// The source, as [`source_of`] names it.
+    /// Normalised by [`source_of`].
     pub source: IpAddr,
     /// The account, if only one was tried.
     pub account: Option<String>,
     pub why: BanReason,
-    /// Wrong passwords, or requests without one.
+    /// Wrong passwords, or unanswered challenges.
     pub count: u64,
 }
 
-/// A ban that somebody gives by hand.
+/// A manual ban request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewBan {
     pub network: IpNet,
-    /// How long it lasts, ms; at most [`BAN_BY_HAND_MS`](crate::limits::BAN_BY_HAND_MS).
+    /// Duration, ms; at most [`MANUAL_BAN_MAX_MS`](crate::limits::MANUAL_BAN_MAX_MS).
     pub lasts_ms: u64,
-    /// Why, for everybody who sees the list; may be empty.
+    /// Shown in the ban list; may be empty.
     pub reason: String,
-    /// The node that took the command.
+    /// The node that received the command.
     pub node: NodeId,
 }
 
-/// The source of a ban, and the account; an empty text stands for all accounts.
+/// The banned source and account; an empty account means all accounts.
 pub type BanKey = (IpAddr, String);
 
-/// A source that is held back.
+/// A banned source.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BanRow {
-    /// The source, as [`source_of`] names it.
+    /// Normalised by [`source_of`].
     pub source: IpAddr,
-    /// The account that is concerned; empty if all senders there are.
+    /// The affected account; empty if the ban covers the whole source.
     pub account: String,
-    /// How far it is held back.
     pub hold: BanLevel,
     pub why: BanReason,
-    /// Wrong passwords, or requests without one, that the node had counted.
+    /// Wrong passwords, or unanswered challenges, counted by the node.
     pub count: u64,
-    /// The node that has noticed it.
+    /// The node that detected it.
     pub node: NodeId,
     pub since: TimeMs,
     pub until: TimeMs,
-    /// The bits that all addresses of a network have in common, if the ban is for one. Its first address is then
-    /// the source.
+    /// The prefix length of a network ban. `source` is then the network address.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub prefix: Option<u8>,
-    /// The reason that was given with a ban by hand.
+    /// The operator's reason for a manual ban.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub reason: String,
 }
 
 impl BanRow {
-    /// The source as people write it: an address, or a network such as `198.51.100.0/24`.
+    /// The source for display: an address, or a network such as `198.51.100.0/24`.
     pub fn name(&self) -> String {
         match self.prefix {
             Some(prefix) => format!("{}/{prefix}", self.source),

@@ -1,12 +1,12 @@
-//! Security: the methods of a call's rows that this domain uses.
+//! Hang-up causes for media encryption policy.
 
 use crate::call::Cause;
 
 impl Cause {
-    /// The site wants encrypted sound, and the far end offers none, or none that is safe (Q.850: bearer
-    /// capability not authorized).
+    /// The site requires SRTP, and the far end offers none, or only insecure variants (Q.850: bearer capability not
+    /// authorized).
     pub const UNENCRYPTED: Self = Self::new(488, 57);
-    /// A phone has refused sound in the clear, and there is no other for it: the site wants none, or the phone is
-    /// called over a path that others can read (Q.850: bearer capability not presently available).
+    /// A phone rejected plain RTP, and SRTP cannot be offered: the site disables it, or the signalling path is
+    /// unencrypted (Q.850: bearer capability not presently available).
     pub const CLEAR_REFUSED: Self = Self::new(488, 58);
 }

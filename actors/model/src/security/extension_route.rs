@@ -10,7 +10,7 @@ use crate::site::{AfterHoursAction, IvrTarget, Script, Site, Target};
 /// The object whose destination is an extension.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum RouteSource {
-    /// A number, open or closed.
+    /// A number's open-hours or after-hours target.
     Number(String),
     /// A queue's exit or overflow.
     Queue(QueueName),

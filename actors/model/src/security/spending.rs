@@ -1,8 +1,8 @@
-//! Calls outside as limits count them: for an extension, a client company and a trunk.
+//! Outbound spending limits per extension, client and trunk.
 //!
-//! A leg over a trunk has a bill if somebody who pays for it has such limits. The bill reserves the first
-//! minute before the call is sent, and each further one before it begins. Nothing is reserved beyond a
-//! limit, so that calls which are under way together cannot exceed it.
+//! A trunk leg has a bill if any of its payers has such limits. The bill reserves the first minute before the call is
+//! sent, and each further minute before it starts. Reservations never exceed a limit, so concurrent calls cannot
+//! overrun it together.
 
 use std::fmt;
 use std::str::FromStr;
@@ -20,15 +20,15 @@ use crate::time::TimeMs;
 
 pub const MINUTE_MS: u64 = 60_000;
 
-/// Minutes of an hour: calls are counted by the minute in which they began.
+/// Minutes per hour. Calls are bucketed by the minute in which they started.
 const HOUR_MIN: u64 = 60;
 
-/// An extension, client company or trunk whose limits hold for a call outside.
+/// An extension, client or trunk whose limits apply to an outbound call.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Payer {
-    /// The extension that has dialled, forwarded the call or passed it on.
+    /// The extension that dialled, forwarded or transferred the call.
     Extension(Extension),
-    /// The client company for which the call is made.
+    /// The client on whose behalf the call is made.
     Client(ClientName),
     Trunk(TrunkName),
 }
@@ -50,7 +50,7 @@ pub struct ParsePayerError(pub String);
 impl FromStr for Payer {
     type Err = ParsePayerError;
 
-    /// Reads what is printed; a name alone is an extension.
+    /// Parses the `Display` format; a bare name is an extension.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         match text.split_once(':') {
             None => Ok(Self::Extension(text.into())),
@@ -63,32 +63,28 @@ impl FromStr for Payer {
 }
 
 named_enum! {
-    /// The limits that can refuse a call outside, or end one. Each is named after its site key.
+    /// The limits that can reject or end an outbound call. Each is named after its site key.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum Limit {
-        /// Calls at once.
+        /// Concurrent calls.
         Calls = "calls_out",
-        /// Calls that began within the hour.
+        /// Calls started in the last hour.
         CallsPerHour = "calls_per_hour",
-        /// Minutes of the day.
         MinutesPerDay = "minutes_per_day",
-        /// Minutes of the month.
         MinutesPerMonth = "minutes_per_month",
-        /// Money of the day.
         CostPerDay = "cost_per_day",
-        /// Money of the month.
         CostPerMonth = "cost_per_month",
-        /// The number is closed.
+        /// The destination is barred.
         Numbers = "countries",
-        /// No call outside may begin at this time.
+        /// Outbound calls are barred at this time.
         Hours = "hours_out",
-        /// Money is limited, and nobody knows what the call costs.
+        /// A cost limit applies, but the destination has no rate.
         Price = "rate",
     }
 }
 
 impl Limit {
-    /// The limits that have a number, in the order in which they are shown.
+    /// The numeric limits, in display order.
     pub const COUNTED: [Self; 6] = [
         Self::Calls,
         Self::CallsPerHour,
@@ -112,8 +108,7 @@ impl Limit {
         }
     }
 
-    /// True for a limit that a person meets by dialling a wrong number: it is an alarm only if that happens
-    /// again and again.
+    /// True for a limit that a simple misdial can hit. It raises an alarm only if it is hit repeatedly.
     pub fn is_likely_misdial(self) -> bool {
         matches!(self, Self::Numbers | Self::Hours | Self::Price)
     }
@@ -135,30 +130,29 @@ impl Limit {
 }
 
 impl Cause {
-    /// Nothing is left of what the extension, client company or trunk may spend on calls (Q.850: requested
-    /// facility not subscribed).
+    /// The extension, client or trunk has exhausted a spending limit (Q.850: requested facility not subscribed).
     pub const LIMIT: Self = Self::new(403, 50);
-    /// The number is closed for the caller (Q.850: outgoing calls barred).
+    /// The destination is barred for the caller (Q.850: outgoing calls barred).
     pub const NUMBER_CLOSED: Self = Self::new(403, 52);
-    /// The caller may not call outside at this time (Q.850: bearer capability not presently available).
+    /// Outbound calls are barred at this time (Q.850: bearer capability not presently available).
     pub const HOURS_CLOSED: Self = Self::new(403, 58);
-    /// A talk ends because no further minute may begin.
+    /// A connected call ends because its next minute cannot be reserved.
     pub const SPENT: Self = Self::new(200, 50);
 }
 
-/// Minutes and money of a day or month.
+/// Minutes and cost in one day or month.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Spent {
-    /// The day or month, as [`Periods`] numbers them.
+    /// The day or month, numbered as in [`Periods`].
     pub period: u32,
-    /// Minutes, reserved ones included.
+    /// Minutes, including reserved ones.
     pub minutes: u64,
-    /// Their price, in millionths of the tenant's currency.
+    /// In millionths of the tenant's currency.
     pub cost: u64,
 }
 
 impl Spent {
-    /// As much as was spent in this period.
+    /// The spend in `period`; zero if this value is for another period.
     pub fn in_period(self, period: u32) -> Self {
         if self.period == period { self } else { Self { period, ..Self::default() } }
     }
@@ -169,7 +163,7 @@ impl Spent {
         self.cost = self.cost.saturating_add(price.saturating_mul(minutes));
     }
 
-    /// Takes back what was added in `period`, unless another one has begun since.
+    /// Reverts an addition to `period`, unless a new period has started since.
     fn take_back(&mut self, period: u32, minutes: u64, price: u64) {
         if self.period == period {
             self.minutes = self.minutes.saturating_sub(minutes);
@@ -178,32 +172,32 @@ impl Spent {
     }
 }
 
-/// A call that a limit has refused or ended.
+/// A call that was rejected or ended by a limit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LimitHit {
     pub at: TimeMs,
     pub call: CallId,
-    /// The number outside.
+    /// The external number.
     pub to: String,
     pub limit: Limit,
-    /// True if the talk had begun, and had to end.
+    /// True if the call was cut off after it had been answered.
     pub has_ended: bool,
 }
 
-/// Calls, minutes and money that an extension, a client company or a trunk has spent on calls outside.
+/// The outbound calls, minutes and cost of an extension, client or trunk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SpendingRow {
     pub tenant: TenantId,
     pub payer: Payer,
-    /// Calls now.
+    /// Active calls.
     pub calls: u32,
-    /// Calls begun lately: how many in which minute since 1970, oldest first.
+    /// Recent call starts as `(minute since 1970, count)`, oldest first.
     pub begun: Vec<(u64, u32)>,
     /// The last day with a call.
     pub day: Spent,
-    /// The last month with one.
+    /// The last month with a call.
     pub month: Spent,
-    /// The last calls that a limit has refused or ended, at most [`limits::LIMIT_HITS`], oldest first.
+    /// The latest limit hits, oldest first; at most [`limits::LIMIT_HITS`].
     pub hits: Vec<LimitHit>,
 }
 
@@ -220,8 +214,8 @@ impl SpendingRow {
         }
     }
 
-    /// Calls that began within the last hour. Those of its first minute count as a whole, so that no hour
-    /// has more than the limit, wherever it begins.
+    /// Calls started in the last hour. The oldest minute counts in full, so that no sliding one-hour window exceeds the
+    /// limit.
     pub fn calls_last_hour(&self, now: TimeMs) -> u32 {
         let minute = now.0 / MINUTE_MS;
         let recent = self.begun.iter();
@@ -239,7 +233,7 @@ impl SpendingRow {
         }
     }
 
-    /// The call that began then goes another way, and is counted there.
+    /// Reverts the count of a call started at `at` that was rerouted, and is counted on its new route.
     pub fn uncount_call(&mut self, at: TimeMs) {
         let minute = at.0 / MINUTE_MS;
         let own = self.begun.iter_mut().find(|(begun, _)| *begun == minute);
@@ -248,13 +242,13 @@ impl SpendingRow {
         }
     }
 
-    /// Minutes begin, or are reserved.
+    /// Charges or reserves minutes.
     pub fn spend(&mut self, at: Periods, minutes: u64, price: u64) {
         self.day.add(at.day, minutes, price);
         self.month.add(at.month, minutes, price);
     }
 
-    /// Minutes that were reserved then were not needed.
+    /// Refunds unused minutes that were reserved in the periods `at`.
     pub fn refund(&mut self, at: Periods, minutes: u64, price: u64) {
         self.day.take_back(at.day, minutes, price);
         self.month.take_back(at.month, minutes, price);
@@ -264,8 +258,7 @@ impl SpendingRow {
         push_bounded(&mut self.hits, limits::LIMIT_HITS, hit);
     }
 
-    /// The calls that an alarm is about: those that limits have refused or ended within the last hour. None
-    /// if they look like wrong numbers.
+    /// The limit hits of the last hour that warrant an alarm. Empty if they look like a few misdials.
     pub fn alarming_hits(&self, now: TimeMs) -> Vec<&LimitHit> {
         let recent = self.hits.iter();
         let recent = recent.filter(|hit| now.since(hit.at) < limits::USAGE_WINDOW_MS);
@@ -284,20 +277,20 @@ pub struct BillRow {
     /// The call in which it began.
     pub call: CallId,
     pub tenant: TenantId,
-    /// Those who pay, as far as they have limits.
+    /// The payers that have limits.
     pub payers: Vec<Payer>,
-    /// The number outside.
+    /// The external number.
     pub to: String,
     /// The price of a minute, in millionths of the tenant's currency.
     pub price: u64,
     pub begun_at: TimeMs,
-    /// From when on the minutes run: the answer.
+    /// The answer time, from which minutes are billed.
     pub since: Option<TimeMs>,
     /// Minutes reserved so far.
     pub minutes: u64,
-    /// When the last of them was.
+    /// Time of the latest reservation.
     pub reserved_at: TimeMs,
-    /// No further minute follows.
+    /// The current minute is the last.
     pub is_last: bool,
 }
 
@@ -307,13 +300,13 @@ impl BillRow {
         payers.map(move |payer| (self.tenant.clone(), payer))
     }
 
-    /// When the reserved minutes are over; `None` before the answer.
+    /// When the reserved minutes run out; `None` before the answer.
     pub fn paid_until(&self) -> Option<TimeMs> {
         let minutes = self.minutes.saturating_mul(MINUTE_MS);
         self.since.map(|since| since.plus(minutes))
     }
 
-    /// The minutes that have begun by then.
+    /// The billable minutes started by `at`.
     pub fn minutes_by(&self, at: TimeMs) -> u64 {
         let talked = self.since.map(|since| at.since(since));
         talked.map_or(0, |ms| ms.div_ceil(MINUTE_MS).max(1))
@@ -321,7 +314,7 @@ impl BillRow {
 }
 
 impl CallRow {
-    /// True while those who would hear `own` hear a tone instead: their talk gets no further minute.
+    /// True while a warning tone replaces `audio`, because the call was denied another minute.
     pub(crate) fn plays_last_minute_tone(&self, own: &Audio) -> bool {
         let talks = matches!(own, Audio::Bridge(_) | Audio::Mix(_));
         let last = self.last_minute.and_then(|last| self.leg(last));

@@ -1,7 +1,8 @@
-//! Who held a name, and when. History rows refer to agents, queues and clients by name, but a name can be reused or
-//! move to another client. Terms are bounded by ids, which rise with the log even when the date steps back.
+//! Ownership history of names. History rows refer to agents, queues and clients by name, but a name can be reused or
+//! move to another client. Ownership periods are bounded by ids, which increase with the log even when the clock steps
+//! back.
 //!
-//! A name without terms has never changed hands, and all its history is its holder's.
+//! A name without periods has never changed owners, so all its history belongs to the current entity.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -16,15 +17,15 @@ use crate::statistics::shares::{QueueOwner, QueueOwners};
 use crate::statistics::tally::{StatsCounters, Subject};
 use crate::time::TimeMs;
 
-/// Terms per name, since every site version stores them. Beyond it, the two oldest are merged.
+/// Maximum ownership periods per name, since every site version stores them. Beyond it, the two oldest are merged.
 const TERMS_MAX: usize = 16;
 
-/// The holder or custody of a merged term whose parts differed. It equals no current one.
+/// Sentinel entity id or custody of a merged period whose parts differed. It never matches a current one.
 pub const MIXED: u64 = u64::MAX;
 
 named_enum! {
-    /// The kinds of names. An object belongs only to objects of earlier kinds.
-    /// Named after its section in the site file.
+    /// The kinds of named objects, after their sections in the site file. An object can be owned only by objects of
+    /// earlier kinds.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum NameKind {
         Client = "client",
@@ -48,7 +49,7 @@ impl NameKind {
     }
 }
 
-/// The site change that starts or ends a term.
+/// The site change that starts or ends an ownership period.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TermBound {
     /// The new site version.
@@ -58,13 +59,13 @@ pub struct TermBound {
     pub at: TimeMs,
 }
 
-/// What an object belongs to: clients, a campaign's queue, an extension's agents.
+/// An object's owners: its clients, a campaign's queue, or an extension's agents.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ownership {
-    /// Each owner's kind, name and [custody](NameTerm::custody).
+    /// Each owner's kind, name and [custody](OwnershipPeriod::custody).
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub owners: BTreeSet<(NameKind, String, u64)>,
-    /// An agent who works for a client and also for someone else.
+    /// An agent who is shared between a client and other work.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_shared: bool,
 }
@@ -89,10 +90,10 @@ impl Ownership {
     }
 }
 
-/// A period in which a name had one holder and the same owners.
+/// A period in which a name denoted one entity with the same owners.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NameTerm {
-    /// Its start; zero for the first term.
+    /// Its start; zero for the first period.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub from: TermBound,
     /// Its end, unless it is current.
@@ -101,7 +102,7 @@ pub struct NameTerm {
     /// Identifies the object: the site version that reused the name, or 0. Credentials belong to it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub holder: u64,
-    /// Like `holder`, but it also changes when the object passes to other clients or agents. Voicemail, forwarding
+    /// Like `entity_id`, but it also changes when the object passes to other clients or agents. Voicemail, forwarding
     /// and callbacks belong to it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub custody: u64,
@@ -113,7 +114,7 @@ pub struct NameTerm {
 }
 
 impl NameTerm {
-    /// True unless the term had ended when `id` was minted.
+    /// True unless the period had ended when `id` was minted.
     pub fn outlasts(&self, id: u64) -> bool {
         self.until.is_none_or(|until| id < until.first_id)
     }
@@ -124,11 +125,13 @@ impl NameTerm {
         found.map(|(_, tally)| tally.clone()).unwrap_or_default()
     }
 
-    /// The dates that its rows may carry, for rows without an id. Dates that occurred twice are included.
+    /// The timestamps that the period's rows may carry, for rows without an id. Includes ranges that recurred after a
+    /// clock reversal.
     pub fn date_range(&self, reversals: &[ClockReversal]) -> Range<TimeMs> {
         let mut dates = self.from.at..self.until.map_or(TimeMs(u64::MAX), |until| until.at.plus(1));
         for step in reversals.iter().filter(|step| step.first_id >= self.from.first_id) {
-            // A date that was far in the future would otherwise cover the successor's rows until it comes.
+            // After a long reversal, the far-future end would otherwise cover the successor's rows until the clock
+            // caught up.
             let is_long = step.by_ms > OUTAGE_MS_MAX;
             let reached = step.to.plus(if is_long { step.lost_ms } else { step.by_ms }).plus(1);
             dates = if self.outlasts(step.first_id) {
@@ -143,7 +146,7 @@ impl NameTerm {
     }
 }
 
-/// A name that a site change gives to another holder, client or agent.
+/// A name that a site change gives to another entity, client or agent.
 #[derive(Clone, Copy, Debug)]
 pub struct NameHandover<'t> {
     pub kind: NameKind,
@@ -159,21 +162,22 @@ impl NameHandover<'_> {
     }
 }
 
-/// The terms of every name that was removed or has changed owners.
+/// The ownership periods of every name that was removed or has changed owners.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tenures {
     names: BTreeMap<NameKind, BTreeMap<String, Vec<NameTerm>>>,
-    /// The queues that were moved or removed. Unlike terms, their periods are never merged: billing depends on them.
+    /// The queues that were moved or removed. Unlike those in `names`, their periods are never merged: billing depends
+    /// on them.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub queue_owners: BTreeMap<QueueName, QueueOwners>,
-    /// The id minted when an extension's user was last removed. This ends no term, since the site stays the same.
+    /// The id minted when an extension's user was last removed. This ends no period, since the site stays the same.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub vacated: BTreeMap<Extension, u64>,
 }
 
 impl Tenures {
-    /// The first id of an extension's rows for a login issued at `issued`, if it has a predecessor in the same custody:
-    /// a removed user, or an agent. The first holder also gets what is older than the login.
+    /// The lowest row id of an extension that a login issued at `issued` may see, if the login has a predecessor in the
+    /// same custody: a removed user, or an agent. `None` for the first owner, who also sees rows older than the login.
     pub fn succession(&self, extension: &Extension, issued: u64) -> Option<u64> {
         let (kind, name) = (NameKind::Extension, extension.as_str());
         let agents = self.terms(kind, name).iter().filter(|term| term.ownership.has_kind(NameKind::Agent));
@@ -185,36 +189,37 @@ impl Tenures {
             .max()
     }
 
-    /// The latest holder of a client name, as the owner of a queue.
+    /// The latest client with this name, as the owner of a queue.
     pub fn as_queue_owner(&self, client: Option<&ClientName>) -> QueueOwner {
         client.map(|name| (name.clone(), self.custody_of(NameKind::Client, name.as_str())))
     }
 
-    /// The names of one kind that have terms.
+    /// The names of one kind that have ownership periods.
     pub fn names(&self, kind: NameKind) -> impl Iterator<Item = &str> {
         self.names.get(&kind).into_iter().flat_map(BTreeMap::keys).map(String::as_str)
     }
 
-    /// The terms of a name, oldest first.
+    /// The ownership periods of a name, oldest first.
     pub fn terms(&self, kind: NameKind, name: &str) -> &[NameTerm] {
         let terms = self.names.get(&kind).and_then(|names| names.get(name));
         terms.map_or(&[], Vec::as_slice)
     }
 
-    /// The term of a row with this id. A row that began while the name was vacant belongs to the next holder.
+    /// The ownership period of a row with this id. A row that began while the name was vacant belongs to the next
+    /// owner.
     pub fn term_at(&self, kind: NameKind, name: &str, id: u64) -> Option<&NameTerm> {
         let terms = self.terms(kind, name);
         terms.iter().find(|term| term.outlasts(id)).or(terms.last())
     }
 
-    /// The term that includes a site version.
+    /// The ownership period that includes a site version.
     pub fn term_of_version(&self, kind: NameKind, name: &str, version: u64) -> Option<&NameTerm> {
         self.terms(kind, name)
             .iter()
             .find(|term| term.from.version <= version && term.until.is_none_or(|until| version < until.version))
     }
 
-    /// The latest holder of a name.
+    /// The id of the latest entity with this name.
     pub fn holder_of(&self, kind: NameKind, name: &str) -> u64 {
         self.terms(kind, name).last().map_or(0, |term| term.holder)
     }
@@ -234,7 +239,7 @@ impl Tenures {
         self.term_at(kind, name, id).is_none_or(|term| term.custody == self.custody_of(kind, name))
     }
 
-    /// True if the current term has the `identity` that the name had in a site version.
+    /// True if the current period has the `identity` that the name had in a site version.
     pub fn resumes(&self, kind: NameKind, name: &str, version: u64, identity: fn(&NameTerm) -> u64) -> bool {
         let current = self.terms(kind, name).last().filter(|term| term.until.is_none());
         self.term_of_version(kind, name, version).is_none_or(|term| current.map(identity) == Some(identity(term)))
@@ -251,7 +256,7 @@ impl Tenures {
         })
     }
 
-    /// Ends a name's current term. If it is the first, it had this `ownership`.
+    /// Ends a name's current ownership period. If the name has no periods yet, its first is created with `ownership`.
     pub fn end_term(&mut self, kind: NameKind, name: &str, ownership: Ownership, bound: TermBound) {
         let terms = self.terms_mut(kind, name);
         if terms.is_empty() {

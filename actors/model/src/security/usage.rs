@@ -1,9 +1,7 @@
-//! How many calls an extension begins, and how it uses the trunks, so that a stolen password is
-//! noticed early.
+//! Per-extension call and trunk usage, for early detection of toll fraud.
 //!
-//! Counted by the hour: calls that began, calls refused because the extension had as many as it
-//! may, and countries it had never called before. An unusual use is shown until an hour has passed
-//! without it.
+//! Counts calls, limit rejections and newly called countries in hourly windows. An anomaly stays active until an hour
+//! has passed without it recurring.
 
 use serde::{Deserialize, Serialize};
 
@@ -12,21 +10,21 @@ use crate::limits;
 use crate::number::E164;
 use crate::time::TimeMs;
 
-/// The ways in which an extension's calls can be unusual.
+/// An anomaly in an extension's calling pattern.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename = "Unusual")]
 pub enum UsageAnomaly {
-    /// It asked again and again for more calls at once than it may have.
+    /// Repeatedly exceeded its limit of concurrent trunk calls.
     AtBound,
-    /// Many calls began within the hour.
+    /// Started many calls within the hour.
     ManyCalls,
-    /// Within the hour it called many countries for the first time.
+    /// Called many new countries within the hour.
     NewCountries,
-    /// It asked for more live calls than an extension may have.
+    /// Exceeded the limit of live calls per extension.
     Crowded,
-    /// It has had more live emergency calls than people make at once.
+    /// Had implausibly many concurrent emergency calls.
     Emergencies,
-    /// It asked for more places in queues than an extension may have.
+    /// Exceeded the limit of queued calls per extension.
     Queued,
 }
 
@@ -43,36 +41,35 @@ impl UsageAnomaly {
     }
 }
 
-/// How an extension used the trunks lately.
+/// An extension's recent usage counters.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UsageRow {
     pub tenant: TenantId,
     pub extension: Extension,
-    /// When the hour began that is counted.
+    /// Start of the current window.
     pub since: TimeMs,
-    /// Calls begun since.
+    /// Calls started in the window.
     pub calls: u32,
-    /// Calls refused at the limit since.
+    /// Calls rejected at the trunk call limit in the window.
     pub refused: u32,
-    /// Countries called for the first time since.
+    /// Countries called for the first time in the window.
     pub new_countries: u32,
-    /// The country codes of all numbers abroad that it ever called, at most
-    /// [`limits::COUNTRIES_KNOWN`].
+    /// Every foreign country code that it has called; at most [`limits::COUNTRIES_TRACKED`].
     pub countries: Vec<u16>,
-    /// The unusual use found last, and until when it is shown.
+    /// The latest anomaly and its expiry.
     pub unusual: Option<(UsageAnomaly, TimeMs)>,
-    /// Calls refused since because the extension had as many live calls as it may, in all or in queues.
+    /// Calls rejected at the live or queued call limit in the window.
     pub crowded: u32,
-    /// How often its emergency calls have ended other calls since.
+    /// Pre-emptions by its emergency calls in the window.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub cleared: u32,
-    /// Wrong PINs typed since: at its phones for other mailboxes, and elsewhere for its own.
+    /// Wrong voicemail PINs in the window: from its phones for other mailboxes, and from elsewhere for its own.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub wrong_pins: u32,
-    /// When its last call to an emergency service began or ended.
+    /// When its last emergency call started or ended.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub emergency_at: Option<TimeMs>,
-    /// How many such calls it has made, as long as the service of the last one may call back.
+    /// Its emergency calls, counted while the callback window of the last one is open.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub emergencies: u32,
 }
@@ -82,13 +79,12 @@ impl UsageRow {
         Self { tenant, extension, since: now, ..Self::default() }
     }
 
-    /// When the hour that is counted is over.
+    /// End of the current window.
     pub fn window_end(&self) -> TimeMs {
         self.since.plus(limits::USAGE_WINDOW_MS)
     }
 
-    /// Notes a call, with its number if that is abroad. Returns a use that has become unusual by
-    /// it.
+    /// Records a call, with its number if it is international. Returns any anomaly that it newly triggers.
     pub fn record_call(&mut self, refused: bool, abroad: Option<E164>, now: TimeMs) -> Option<UsageAnomaly> {
         self.begin_hour(now);
         if refused {
@@ -115,8 +111,8 @@ impl UsageRow {
         self.stands(found, now)
     }
 
-    /// Notes a call that was refused because the extension has as many live calls as it may, in all or in queues, which
-    /// is what was `found`. Returns that use if it is new.
+    /// Records a call rejected at the live or queued call limit, as given by `anomaly`. Returns the anomaly if it is
+    /// new.
     pub fn record_limit_rejection(&mut self, found: UsageAnomaly, now: TimeMs) -> Option<UsageAnomaly> {
         self.begin_hour(now);
         self.crowded = self.crowded.saturating_add(1);
@@ -130,18 +126,18 @@ impl UsageRow {
         (self.emergency_at, self.emergencies) = (Some(now), before.saturating_add(1));
     }
 
-    /// Notes that the extension has more live emergency calls than people make. Returns that use if it is new.
+    /// Records an implausible number of concurrent emergency calls. Returns the anomaly if it is new.
     pub fn record_excess_emergencies(&mut self, now: TimeMs) -> Option<UsageAnomaly> {
         self.begin_hour(now);
         self.stands(UsageAnomaly::Emergencies, now)
     }
 
-    /// True when so many calls were refused at the limit that a further one leaves no record.
+    /// True once so many calls were rejected at the limit that further ones get no CDR.
     pub fn is_cdr_suppressed(&self, now: TimeMs) -> bool {
         self.window_end() > now && self.crowded >= limits::CROWDED_RECORDED
     }
 
-    /// How often emergency calls of the extension have ended other calls within the hour.
+    /// Pre-emptions by its emergency calls in the current window.
     pub fn recent_preemptions(&self, now: TimeMs) -> u32 {
         if self.window_end() <= now { 0 } else { self.cleared }
     }
@@ -151,7 +147,7 @@ impl UsageRow {
         self.cleared = self.cleared.saturating_add(1);
     }
 
-    /// How many wrong PINs there were within the hour.
+    /// Wrong PINs in the current window.
     pub fn recent_wrong_pins(&self, now: TimeMs) -> u32 {
         if self.window_end() <= now { 0 } else { self.wrong_pins }
     }
@@ -169,7 +165,7 @@ impl UsageRow {
         }
     }
 
-    /// Shows an unusual use for an hour from now on. Returns it when it is new.
+    /// Flags an anomaly for the next hour. Returns it if it is new.
     fn stands(&mut self, found: UsageAnomaly, now: TimeMs) -> Option<UsageAnomaly> {
         let before = self.unusual.map(|(before, _)| before);
         self.unusual = Some((found, now.plus(limits::USAGE_WINDOW_MS)));
@@ -177,30 +173,28 @@ impl UsageRow {
     }
 }
 
-/// Area codes of the North American plan (+1) that are neither in Canada nor in a state of the USA:
-/// islands of the Caribbean, and some in the Atlantic and Pacific. Calls to some of them cost much,
-/// and fraud begins there.
+/// NANP (+1) area codes outside Canada and the US states: Caribbean, Atlantic and Pacific islands. Some are expensive,
+/// and are common toll fraud destinations.
 pub const ISLANDS: [u16; 27] = [
     242, 246, 264, 268, 284, 340, 345, 441, 473, 649, 658, 664, 670, 671, 684, 721, 758, 767, 784, 787, 809, 829, 849,
     868, 869, 876, 939,
 ];
 
-/// True for a number outside the country with the code `home`; false if that is empty. The
-/// [`ISLANDS`] are abroad for everybody, although they share their code with the USA.
+/// True for a number outside the country with code `home`; false if `home` is empty. The [`NANP_ISLANDS`] are always
+/// international, although they share +1 with the USA.
 pub fn is_international(number: E164, home: &str) -> bool {
     let text = number.to_string();
     let shares_code = text.trim_start_matches('+').starts_with(home);
     !home.is_empty() && (!shares_code || is_on_island(number))
 }
 
-/// True for a number of the [`ISLANDS`].
+/// True for a number in the [`NANP_ISLANDS`].
 fn is_on_island(number: E164) -> bool {
-    // Country codes have three digits at most; those of the islands have their area code behind.
+    // Country codes have at most three digits; only the islands have an area code appended.
     country(number) > 999
 }
 
-/// The digits that stand for a number's country: its country code (ITU-T E.164), and for the
-/// [`ISLANDS`] their area code behind it.
+/// A number's country code (ITU-T E.164), followed by the area code for the [`NANP_ISLANDS`].
 fn country(number: E164) -> u16 {
     let digits = number.to_string();
     let digits = digits.trim_start_matches('+');
@@ -210,7 +204,7 @@ fn country(number: E164) -> u16 {
     };
     match first(2) {
         10..=19 => match first(4) {
-            // Some of them have several.
+            // Some islands have several area codes.
             1_829 | 1_849 => 1_809,
             1_658 => 1_876,
             1_939 => 1_787,
@@ -229,8 +223,8 @@ fn country(number: E164) -> u16 {
 mod tests {
     use super::*;
 
-    /// The unusual uses that are found while an extension calls these numbers, all at one time. A
-    /// text that is no number stands for a call at home.
+    /// The anomalies raised when an extension calls these numbers at the same instant. A string that is not a number
+    /// stands for a domestic call.
     fn found(numbers: &[&str]) -> Vec<UsageAnomaly> {
         let mut row = UsageRow::new(TenantId::from("t"), Extension::from("1001"), TimeMs(0));
         let found = numbers.iter().filter_map(|number| {

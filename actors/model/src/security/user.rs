@@ -56,7 +56,7 @@ pub struct UserRow {
     pub regrant_id: Option<u64>,
 }
 
-/// The issuer of an invitation, who can use it. It therefore opens no older history beyond the issuer's queues.
+/// The issuer of an invitation. The issuer could redeem it, so it grants no older history beyond the issuer's queues.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Inviter {
     /// Ids from this one on were minted after the invitation.
@@ -71,7 +71,7 @@ impl UserRow {
         &self.access.name
     }
 
-    /// The id at which its scope was granted. Names in the scope refer to their holders at that time.
+    /// The id at which its scope was granted. Names in the scope refer to their owners at that time.
     pub fn grant_id(&self) -> u64 {
         self.regrant_id.unwrap_or(self.id)
     }
@@ -80,7 +80,7 @@ impl UserRow {
         Some((self.access.tenant.clone(), self.access.agent.clone()?))
     }
 
-    /// The name of its TOTP key among the sealed secrets.
+    /// The secret name of its encrypted TOTP key.
     pub fn totp_secret(&self) -> (TenantId, Extension) {
         (self.access.tenant.clone(), Extension::from(format!("totp {}", self.id)))
     }
@@ -112,7 +112,7 @@ pub enum Credential {
     },
 }
 
-/// A salted PIN hash. No hash protects so few digits from an offline search; the lockout stops online guessing.
+/// A salted PIN hash. No hash protects so short a secret from offline brute force; the lockout stops online guessing.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PinHash {
     salt: [u8; 32],
@@ -163,7 +163,7 @@ pub enum UserChange {
     LoginFailed(String),
     /// Replaces the password hash, and ends all sessions but the author's.
     Password(String),
-    /// Enables TOTP with a sealed key and the step that confirmed it, or disables it. Ends other sessions.
+    /// Enables TOTP with an encrypted key and the time step that confirmed it, or disables it. Ends other sessions.
     Totp(Option<(Vec<u8>, u64)>),
     /// Sets the PIN, and lifts its lockout.
     Pin(PinHash),
@@ -171,7 +171,7 @@ pub enum UserChange {
     Reset([u8; 32]),
     /// Ends all sessions, and signs the agent out.
     Logout,
-    /// The same, and deletes the user.
+    /// Like `Logout`, and deletes the user.
     Remove,
     /// Like `Logout`, and refuses further logins. The credentials are kept.
     Disable,

@@ -39,7 +39,7 @@ named_enum! {
 /// A dial-by-name step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DirectoryStep {
-    /// What callers spell.
+    /// The part of the name that callers spell.
     pub part: NamePart,
     pub wait_ms: u64,
     /// Maximum timeouts and failed searches.

@@ -1,4 +1,4 @@
-//! How queues call back, as a site orders it.
+//! Queue callback settings.
 
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
@@ -8,26 +8,26 @@ use crate::ivr::speech::DtmfDigit;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Callback {
-    /// The key that takes a callback.
+    /// The DTMF digit that requests a callback.
     pub key: DtmfDigit,
-    /// How long a caller waits before a callback is offered and the key works, ms.
+    /// The wait before a callback is offered and the digit is accepted, ms.
     pub after_ms: u64,
     /// Attempts to reach the customer.
     pub attempts: u32,
     pub pause_ms: u64,
-    /// Put before the number of an external customer; a route must match the result. If it is empty, the
-    /// number is dialled in the form that a route takes.
+    /// Prepended to an external customer's number; the result must match a route. If empty, the number is converted to
+    /// a form that matches one.
     pub prefix: String,
-    /// Hours outside which nobody is called back; `None` = at any time.
+    /// The hours during which callbacks are dialled; `None` = any time.
     pub hours: Option<HoursName>,
     pub first: CallbackOrder,
-    /// Callers cannot ask for a callback: agents only call back for messages in the mailbox of the queue.
+    /// Callers cannot request a callback; agents only return voicemail left in the queue's mailbox.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub messages_only: bool,
 }
 
 impl Callback {
-    /// The rule of a queue that has a mailbox and offers no callbacks.
+    /// The settings of a queue that has a mailbox and offers no callbacks.
     pub fn for_voicemail() -> Self {
         Self { messages_only: true, ..Self::with_defaults(DtmfDigit::default()) }
     }
@@ -51,7 +51,7 @@ named_enum! {
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     #[serde(rename = "RungFirst")]
     pub enum CallbackOrder {
-        /// The customer, while an agent is kept free.
+        /// The customer, while an agent is reserved.
         #[default]
         Customer = "customer",
         /// The agent; the customer is dialled when the agent has answered.

@@ -1,4 +1,4 @@
-//! Campaigns: lists of calls that agents make, with rules about when, how often and by whom.
+//! Campaign settings: who is called, when, how often and by which agents.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,22 +15,22 @@ use crate::time::TimeMs;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DiallingMode {
-    /// An agent asks for the next one, and sees the customer before anybody is dialled.
+    /// An agent requests the next task, and reviews the customer before dialling.
     #[default]
     Preview,
-    /// An agent who is free gets the next one without asking.
+    /// A free agent is given the next task automatically.
     Progressive,
-    /// More calls ring than agents are free, within the abandon limit.
+    /// Dials more calls than there are free agents, within the abandon limit.
     Predictive,
-    /// No agents take part. It follows from the campaign's flow or account.
+    /// No agents take part. Implied by the campaign's flow or account.
     Agentless,
 }
 
 impl DiallingMode {
-    /// The values of `pace`, in the order documents list them.
+    /// The dialling modes, in documentation order.
     pub const ALL: [Self; 3] = [Self::Preview, Self::Progressive, Self::Predictive];
 
-    /// The word in the site file.
+    /// The keyword in the site file.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Preview => "preview",
@@ -45,9 +45,9 @@ impl DiallingMode {
 pub enum Retry {
     /// The customer is not called again for this task.
     Done,
-    /// Somebody calls again after so many ms.
+    /// Retries after this many ms.
     Again(u64),
-    /// The number is never called again for any campaign.
+    /// Adds the number to the DNC list, so that no campaign calls it again.
     Never,
 }
 
@@ -55,55 +55,54 @@ pub enum Retry {
 #[serde(default)]
 pub struct CampaignSpec {
     pub title: String,
-    /// Place in the order of the site file, from 0. It breaks ties between campaigns that share agents.
+    /// 0-based position in the site file. Breaks ties between campaigns that share agents.
     pub place: u32,
     pub client: Option<ClientName>,
-    /// Its agents may call, and go back to its callers when some wait.
+    /// The queue whose agents work the campaign. They return to its inbound calls when callers are waiting.
     pub queue: Option<QueueName>,
-    /// Further agents who may call. Without a queue and these, all agents may.
+    /// Further eligible agents. Without these and a queue, all agents are eligible.
     pub agents: BTreeSet<AgentId>,
     pub skills: SkillRule,
-    /// The customers who are to be called; `None` = tasks come by hand, by import or from cases.
+    /// The rule that selects customers; `None` = tasks are added manually, by import or from cases.
     pub when: Option<Formula>,
-    /// The hours in which customers may be called.
+    /// Calling hours.
     pub hours: HoursName,
-    /// The same for numbers that begin like this, with `+` and country code. The longest beginning counts.
+    /// Calling hours by E.164 prefix, including `+` and the country code. The longest match wins.
     pub abroad: BTreeMap<String, HoursName>,
-    /// How often a customer is called who does not answer.
+    /// Maximum attempts on a customer who does not answer.
     #[default(3)]
     pub attempts: u32,
-    /// Pause between two such calls, ms.
+    /// Delay between attempts, ms.
     #[default(4 * 3_600_000)]
     pub pause_ms: u64,
-    /// The next step by the outcome of a talk. One for a group of outcomes holds for all of them.
+    /// The retry rule by outcome. A rule for an outcome group applies to all its outcomes.
     pub retry: BTreeMap<String, Retry>,
-    /// The next step by the result of a call that reached nobody.
+    /// The retry rule by dial result, for calls that did not reach a person.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub redial: BTreeMap<DialResult, Retry>,
     /// The site sets no `pause_s`, so each result has its own default delay.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub has_default_delays: bool,
-    /// Its share of the calls of agents whom other campaigns use too; `None` = 1.
+    /// Its share of agents that other campaigns also use; `None` = 1.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub weight: Option<u32>,
-    /// It contacts nobody who has had so many attempts, from any campaign, within seven days.
+    /// Skips people who have had this many attempts, from any campaign, within seven days.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub attempts_per_week: Option<u32>,
-    /// Calls that may be made on one day; `None` = without limit.
+    /// Daily call cap; `None` = unlimited.
     pub calls_per_day: Option<u32>,
-    /// Calls of all campaigns that one customer may get on a day.
+    /// Daily call cap per customer, across all campaigns.
     #[default(2)]
     pub calls_per_customer: u32,
-    /// The rule puts nobody on the list while so many tasks are open.
+    /// The selection rule adds no tasks while this many are open.
     #[default(1_000)]
     pub open_max: u32,
-    /// After so many ms, the rule may put the same customer on the list again; `None` = never.
+    /// Delay before the selection rule may add the same customer again, ms; `None` = never.
     pub repeat_ms: Option<u64>,
-    /// Calls go out over this trunk only.
+    /// Restricts its calls to this trunk.
     pub trunk: Option<TrunkName>,
-    /// The number that customers are shown.
     pub caller_id: Option<String>,
-    /// The script that agents see during the talk, by its name.
+    /// The name of the agent script.
     pub guide: Option<String>,
     /// Its screen pop URL; `None` = that of its queue or client.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -114,20 +113,20 @@ pub struct CampaignSpec {
     /// Its flow or text, AMD, quotas and variants.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub content: ContentSpec,
-    /// Whether agents have to choose an outcome, if the site has some.
+    /// Whether agents must choose an outcome, if the site defines any.
     #[default(OutcomeRule::Forced)]
     pub outcome: OutcomeRule,
     /// Customer key fields that must be set, or skipped with a reason, before wrap-up ends.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub required_fields: Vec<String>,
-    /// After-call work, ms, of agents who have no time of their own.
+    /// Wrap-up time, unless the agent overrides it, ms.
     #[default(30_000)]
     pub wrap_ms: u64,
-    /// The consent on which the calls rely. Each task keeps it.
+    /// The consent that the calls rely on, copied into each task.
     pub consent: String,
-    /// Nobody is called before this time.
+    /// Start of the campaign.
     pub from: Option<TimeMs>,
-    /// Nobody is called from this time on.
+    /// Exclusive end of the campaign.
     pub until: Option<TimeMs>,
     /// Whether its calls are recorded; `None` = as for its queue or client.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
@@ -135,7 +134,7 @@ pub struct CampaignSpec {
 }
 
 impl CampaignSpec {
-    /// True for an agent who may make its calls.
+    /// True if the agent is eligible for this campaign.
     pub fn admits_agent(&self, id: &AgentId, agent: &AgentSpec) -> bool {
         let serves = |queue: &QueueName| agent.queues.contains(queue);
         let is_meant = self.agents.contains(id) || self.queue.as_ref().is_some_and(serves);
@@ -143,7 +142,7 @@ impl CampaignSpec {
         (is_meant || is_open) && self.skills.matches(&agent.skills) && self.pace != DiallingMode::Agentless
     }
 
-    /// The hours in which a number may be called.
+    /// The calling hours for a number.
     pub fn hours_of(&self, number: E164) -> &HoursName {
         self.international_hours(number).unwrap_or(&self.hours)
     }
@@ -161,8 +160,7 @@ impl CampaignSpec {
         std::iter::once(&self.hours).chain(self.abroad.values())
     }
 
-    /// The next step after a talk with this outcome: as the site says for the outcome, or else for the smallest
-    /// of its groups that is named.
+    /// The retry rule for this outcome, or else for its most specific group that has one.
     pub fn retry_after(&self, outcome: &str) -> Option<Retry> {
         let mut name = outcome;
         loop {
@@ -197,7 +195,7 @@ impl Site {
         best.map(|(number, _)| number)
     }
 
-    /// The campaigns for which an agent may call, in the order of the site file.
+    /// The campaigns that an agent is eligible for, in site file order.
     pub fn campaigns_of(&self, agent: &AgentId) -> Vec<(&CampaignName, &CampaignSpec)> {
         let Some(spec) = self.agents.get(agent) else {
             return Vec::new();
@@ -216,7 +214,7 @@ impl Site {
         (owner.is_none() || owner == self.client_of_campaign(campaign)).then_some(queue)
     }
 
-    /// The client company for which the calls of a campaign are made: its own, or that of its queue.
+    /// The campaign's client, or else its queue's.
     pub fn client_of_campaign<'s>(&'s self, campaign: &'s CampaignSpec) -> Option<&'s ClientName> {
         let queue = campaign.queue.as_ref();
         let of_queue = || self.client_of_queue(queue?);

@@ -1,4 +1,4 @@
-//! What a campaign says and measures: its IVR flow or text, AMD, survey quotas and A/B variants.
+//! Campaign content and measurement: the IVR flow or text, AMD, survey quotas and A/B variants.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use smart_default::SmartDefault;
 use crate::conversation::Medium;
 use crate::ids::{AccountId, FlowName};
 
-/// What a recipient gets. A variant overrides the parts that it sets.
+/// The content delivered to a recipient. A variant overrides the parts that it sets.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Creative {
@@ -59,7 +59,7 @@ pub struct ContentSpec {
     pub questions: Vec<String>,
     /// The number of complete responses that ends the survey.
     pub quota: Option<u64>,
-    /// The same per cell, written `variable=value`.
+    /// Quotas per cell, keyed by `variable=value`.
     pub quotas: BTreeMap<String, u64>,
     /// The flow for respondents over quota.
     pub quota_flow: Option<FlowName>,

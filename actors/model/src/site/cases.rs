@@ -1,4 +1,4 @@
-//! Kinds of case as a site has them, and the owners that a case may have there.
+//! The site's case types and valid case owners.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use crate::crm::case::{Case, CaseAction, CaseEffect, CaseOwner, CaseSpec, built_
 use crate::ids::{AgentId, KindName, TeamName};
 
 impl Site {
-    /// A kind of case, as the site names it, or else as it is built in.
+    /// The site's case type with this name, or else the built-in one.
     pub fn case_kind(&self, name: &KindName) -> Option<&CaseSpec> {
         let own = self.records.cases.get(name);
         own.or_else(|| built_in_kinds().get(name))
@@ -52,7 +52,7 @@ impl Site {
         self.agents.values().any(|agent| agent.team.as_ref() == Some(team))
     }
 
-    /// The owners for whom an agent works: the agent, the team, and each queue that the agent serves.
+    /// The case owners that an agent acts for: the agent, the agent's team, and each of the agent's queues.
     pub fn owners_of(&self, agent: &AgentId) -> Vec<CaseOwner> {
         let spec = self.agents.get(agent);
         let team = spec.and_then(|spec| spec.team.clone());

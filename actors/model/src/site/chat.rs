@@ -1,4 +1,4 @@
-//! The settings that only web chat accounts have.
+//! Settings specific to web chat accounts.
 
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
@@ -23,7 +23,7 @@ pub struct ChatSpec {
     /// Requests per client address and node.
     #[default(120)]
     pub messages_per_minute: u32,
-    /// E.164 prefixes that visitors may have called; empty disables callbacks.
+    /// E.164 prefixes to which visitors may request a callback; empty disables callbacks.
     pub callback_numbers: Vec<String>,
     /// The caller ID of those calls.
     pub callback_caller_id: String,

@@ -1,5 +1,4 @@
-//! Client companies: an outsourcer's agents answer for many, each with queues, numbers and figures of
-//! its own.
+//! Clients of an outsourcer, each with its own queues, numbers and statistics.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,34 +10,33 @@ use crate::ids::{BlobId, ClientName, KindName, QueueName, TrunkName};
 use crate::limits;
 use crate::statistics::tally::Formula;
 
-/// A company for which calls are answered.
+/// A company whose calls the tenant handles.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientSpec {
-    /// Its name as agents read it when a call rings.
+    /// The display name that agents see on a ringing call.
     pub title: String,
-    /// Played to callers of its queues whose number has no greeting.
+    /// Played to callers of its queues if the dialled number has no greeting.
     pub greeting: Option<BlobId>,
-    /// Whether its calls are recorded, where queue or number do not say.
+    /// The recording rule, unless the queue or number sets one.
     pub record: Option<RecordRule>,
-    /// The script that agents see in talks of its queues, where these have none.
+    /// The agent script for its queues, unless a queue sets one.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub guide: Option<String>,
-    /// The page that agents' screens open with calls of its queues, where these have none.
+    /// The screen-pop URL for its queues, unless a queue sets one.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub pop: Option<String>,
     pub queues: BTreeSet<QueueName>,
-    /// Its numbers: those that name it, and those that lead to its queues.
+    /// The numbers that are assigned to it or route to its queues.
     pub numbers: BTreeSet<String>,
-    /// Limits of the calls outside that are made for it.
+    /// Limits on outbound calls made on its behalf.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub limits: LimitSpec,
-    /// The service level that was agreed on.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub agreed: SlaSpec,
-    /// The prices that it pays, in the order written.
+    /// The prices it is billed, in configuration order.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub prices: Vec<PriceSpec>,
-    /// A minute of an agent costs the house this, in millionths of the tenant's currency.
+    /// The tenant's cost per agent minute, in millionths of the currency.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub agent_minute: Option<u64>,
     /// Its legal name and postal address lines, for statements.
@@ -97,16 +95,15 @@ impl ClientSpec {
     }
 }
 
-/// The service level that was agreed on with a client company. Its statements are judged by it; queues have
-/// targets of their own.
+/// A client's service-level agreement, used for its statements. Queues have their own targets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(default)]
 #[serde(rename = "Agreed")]
 pub struct SlaSpec {
-    /// A caller who is answered within this, ms, is served in time.
+    /// The service-level answer threshold, in ms.
     #[default(limits::SL_TARGET_MS)]
     pub sl_ms: u64,
-    /// The share of callers to be served in time, in percent; `None` if none was agreed on.
+    /// The percentage of calls to answer within the threshold; `None` if there is no target.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub sl_percent: Option<u64>,
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
@@ -116,24 +113,24 @@ pub struct SlaSpec {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PriceSpec {
     pub per: PricedUnit,
-    /// The price of one, in millionths of the tenant's currency.
+    /// The unit price, in millionths of the tenant's currency.
     pub amount: u64,
 }
 
 /// A billing unit, or a unit of internal cost.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum PricedUnit {
-    /// A call in which somebody talked.
+    /// An answered call.
     Call,
-    /// Each begun minute of such a talk, hold included.
+    /// A started minute of an answered call, including hold time.
     Minute,
-    /// Such a call with this outcome.
+    /// An answered call with this outcome.
     Outcome(String),
-    /// A month, whatever happens in it.
+    /// A flat monthly fee.
     Month,
-    /// A minute of an agent: talk, hold and wrap-up of all calls together.
+    /// A minute of handle time (talk, hold and wrap-up), summed over all calls.
     AgentMinute,
-    /// A begun minute of a call outside over a trunk.
+    /// A started minute of an outbound trunk call.
     TrunkMinute,
     /// A started minute of an inbound call to a toll-free number.
     InboundMinute,
@@ -141,7 +138,7 @@ pub enum PricedUnit {
     /// A handled conversation of this channel.
     Conversation(crate::conversation::Medium),
     SmsPart,
-    /// A campaign's call to a carrier, answered or not.
+    /// A campaign call attempt, answered or not.
     Dial,
     /// A started minute of an answered agentless call.
     AgentlessMinute,
@@ -152,7 +149,7 @@ pub enum PricedUnit {
 }
 
 impl PricedUnit {
-    /// Its name in the interface and in the site file, without the name of the outcome.
+    /// The name in the API and the site file, without the outcome.
     pub fn as_str(&self) -> &'static str {
         match self {
             Self::Call => "call",
@@ -177,7 +174,7 @@ impl PricedUnit {
         matches!(self, Self::Conversation(_) | Self::SmsPart)
     }
 
-    /// True for what the house pays, and false for what the client company pays.
+    /// True for the tenant's internal costs, false for units billed to the client.
     pub fn is_cost(&self) -> bool {
         match self {
             Self::AgentMinute | Self::TrunkMinute | Self::InboundMinute | Self::TrunkRental(_) => true,
@@ -256,7 +253,7 @@ impl Site {
         found.map(|(name, _)| name)
     }
 
-    /// The client company of a number, as the site writes it.
+    /// The client that owns a number, given in its configured form.
     pub fn client_of_number(&self, number: &str) -> Option<&ClientName> {
         let mut clients = self.clients.iter();
         let found = clients.find(|(_, spec)| spec.numbers.contains(number));

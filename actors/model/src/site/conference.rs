@@ -1,4 +1,4 @@
-//! Conference rooms of a site: those who dial the number of one talk with each other.
+//! Dial-in conference rooms.
 
 use std::collections::BTreeSet;
 
@@ -12,25 +12,24 @@ use crate::limits;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct RoomSpec {
-    /// Further numbers that lead there, such as one that a carrier sends.
+    /// Additional numbers that route to the room, such as a DID.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub numbers: BTreeSet<String>,
-    /// The keys that everybody types who wants to enter; `None` if nobody has to.
+    /// The participant PIN; `None` if none is required.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub pin: Option<String>,
-    /// Sound that asks for them; without it the exchange does.
+    /// The PIN prompt; `None` uses the system prompt.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub greeting: Option<BlobId>,
-    /// Language of what the exchange says itself to those who want to enter.
+    /// The language of system prompts.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub language: Language,
-    /// Those inside hear a tone when somebody comes or goes.
+    /// Plays entry and exit tones.
     #[default(true)]
     pub tones: bool,
-    /// How many may be inside at once.
     #[default(limits::CONFERENCE_PARTIES)]
     pub people: usize,
-    /// Each extension that dials the number has a room of its own, to which its phone passes others on.
+    /// Gives each extension that dials the number a personal room, into which it can transfer other parties.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub personal: bool,
     /// The PIN that makes a participant a moderator.
@@ -46,17 +45,17 @@ pub struct RoomSpec {
     pub record: Option<RecordRule>,
 }
 
-/// Stands between the number of a room and the extension whose own room it is. Numbers have no blanks.
+/// Separates the room number from the owner's extension in a personal room's name. Numbers contain no spaces.
 const OF: &str = " of ";
 
-/// The number and the extension in the name of an extension's own room; `None` for any other room.
+/// Splits a personal room's name into number and extension; `None` for a shared room.
 pub fn parse_personal_room(name: &str) -> Option<(&str, &str)> {
     name.split_once(OF)
 }
 
 impl RoomSpec {
-    /// The name of the room that a party enters by this number, or into which it passes another one on. To
-    /// own rooms, only extensions are led.
+    /// The name of the room that a party joins, or transfers a call to, by dialling this number. Only extensions get
+    /// personal rooms.
     pub fn name_for(&self, number: String, by: Option<&Extension>) -> String {
         match by.filter(|_| self.personal) {
             Some(own) => format!("{number}{OF}{own}"),
@@ -66,14 +65,14 @@ impl RoomSpec {
 }
 
 impl Site {
-    /// The number of the conference room to which a dialled number leads.
+    /// The primary number of the conference room that a dialled number routes to.
     pub fn room_at(&self, dialled: &str) -> Option<&String> {
         let leads_there = |(number, room): &(&String, &RoomSpec)| *number == dialled || room.numbers.contains(dialled);
         let mut rooms = self.rooms.iter();
         rooms.find(leads_there).map(|(number, _)| number)
     }
 
-    /// The room with this name: its number, or that of an extension's own room.
+    /// Looks up a room by its number or by a personal room name.
     pub fn room(&self, name: &str) -> Option<&RoomSpec> {
         let number = parse_personal_room(name).map_or(name, |(number, _)| number);
         self.rooms.get(number)

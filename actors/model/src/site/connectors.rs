@@ -39,7 +39,7 @@ pub struct EmailSpec {
     /// The base URL of unsubscribe links, if not the `[web]` name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub unsubscribe_url: Option<String>,
-    /// Further addresses that are delivered to this mailbox.
+    /// Additional addresses that are delivered to this mailbox.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub aliases: Vec<String>,
     /// Agents reply from the alias that the customer wrote to.
@@ -91,7 +91,7 @@ impl EmailSpec {
     }
 }
 
-/// A routing rule for inbound mail. It matches if every list that is not empty has a matching pattern.
+/// A routing rule for inbound mail. It matches if every non-empty list has a matching pattern.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EmailRule {
     /// Recipient addresses, with `*` as a wildcard. All patterns are in lower case.
@@ -112,7 +112,7 @@ pub struct EmailRule {
 /// The bridge to a messenger. Its URL is the account's endpoint.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConnectorSpec {
-    /// The URL may be unencrypted, or have a private address.
+    /// Allows an unencrypted URL or a private address.
     pub inside: bool,
     /// CA certificates (PEM).
     pub authorities: Option<String>,
@@ -123,7 +123,7 @@ impl AccountId {
         LookUpName::from(format!("account {self}"))
     }
 
-    /// The same for a mailbox's separate SMTP password.
+    /// The secret name of a mailbox's separate SMTP password.
     pub fn smtp_secret(&self) -> LookUpName {
         LookUpName::from(format!("smtp {self}"))
     }

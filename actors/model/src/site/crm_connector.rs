@@ -1,5 +1,4 @@
-//! Companies' own systems in which customers stay: where the card of a caller comes from, and where each call
-//! is written when it is over.
+//! External CRMs: the source of screen-pop data and the target of call write-back.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,37 +8,35 @@ use smart_default::SmartDefault;
 use super::{LookupSource, Site};
 use crate::ids::{ClientName, CrmName, CustomerId, LookUpName, QueueName};
 
-/// A company's own system that keeps customers.
+/// An external CRM.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct CrmSpec {
-    /// The look-up that tells which customer has a number; `None` = no cards are fetched.
+    /// The lookup that finds a customer by phone number; `None` disables fetching.
     pub card: Option<LookUpName>,
-    /// Fields of a customer, and the field of the answer from which each is taken. Further fields of the
-    /// answer keep their names.
+    /// Maps customer fields to response fields. Unmapped response fields keep their names.
     pub fields: BTreeMap<String, String>,
-    /// How long a fetched card counts as new, ms.
+    /// The cache TTL of a fetched customer record, in ms.
     #[default(3_600_000)]
     pub cache_ms: u64,
-    /// How long a caller who is not known here is offered to no agent while the answer is awaited, ms;
-    /// 0 = not at all.
+    /// How long routing of an unknown caller waits for the lookup, in ms; 0 does not wait.
     #[default(300)]
     pub wait_ms: u64,
-    /// Where calls are written; `None` = nowhere.
+    /// The write-back target for calls; `None` disables write-back.
     pub calls: Option<CallLogTarget>,
-    /// Whether the exchange has a secret for it, which is kept apart, sealed.
+    /// Whether a secret is set. It is stored separately, encrypted.
     pub has_secret: bool,
-    /// Certificates of the authorities that may vouch for the host, in PEM; `None` = the usual ones.
+    /// CA certificates (PEM); `None` uses the default roots.
     pub authorities: Option<String>,
-    /// The address may lie on the machine of a node, or in a private network.
+    /// Allows a loopback or private address.
     pub inside: bool,
-    /// The beginning of links to recordings; `None` = without links.
+    /// The base URL of recording links; `None` omits them.
     pub links: Option<String>,
-    /// How long such a link works, in days.
+    /// The lifetime of a recording link, in days.
     #[default(30)]
     pub link_days: u32,
-    /// Only for callers of this client company.
+    /// Restricts the CRM to this client's callers.
     pub client: Option<ClientName>,
-    /// Only for callers of these queues.
+    /// Restricts the CRM to callers of these queues.
     pub queues: BTreeSet<QueueName>,
 }
 
@@ -47,12 +44,12 @@ pub struct CrmSpec {
 #[serde(rename = "CallsTo")]
 pub enum CallLogTarget {
     Url(String),
-    /// A program at `HOST:PORT` that speaks the line protocol of `docs/integrators/line-protocol.md`.
+    /// A server at `HOST:PORT` that implements `docs/integrators/line-protocol.md`.
     Line(String),
 }
 
 impl CallLogTarget {
-    /// The host, as look-ups name it.
+    /// The target as a lookup source.
     pub fn host(&self) -> LookupSource {
         match self {
             Self::Url(url) => LookupSource::Url(url.clone()),
@@ -68,12 +65,12 @@ impl CallLogTarget {
 }
 
 impl CrmSpec {
-    /// True if it is only for some callers. Two such systems may have customers with the same id.
+    /// True if it is restricted to a client or to queues. Customer ids may collide between scoped CRMs.
     pub fn is_scoped(&self) -> bool {
         self.client.is_some() || !self.queues.is_empty()
     }
 
-    /// The fields of a customer that an answer with these fields tells, each with the field of the answer.
+    /// Pairs each customer field with its source field, for a response with these fields.
     pub fn columns<'s>(&'s self, answer: &'s [String]) -> Vec<(&'s str, &'s str)> {
         let named = self.fields.iter();
         let named = named.map(|(here, there)| (here.as_str(), there.as_str()));
@@ -86,13 +83,13 @@ impl CrmSpec {
 }
 
 impl CrmName {
-    /// The name under which the secret of the place for calls is kept among those of look-ups. No look-up can
-    /// have it, because names have no blanks.
+    /// The name of the write-back secret in the lookup secret store. It cannot collide, since lookup names contain no
+    /// spaces.
     pub fn secret(&self) -> LookUpName {
         LookUpName::from(format!("crm {self}"))
     }
 
-    /// The id that a customer of this system has here.
+    /// The local id of one of this CRM's customers.
     pub fn local_id(&self, spec: &CrmSpec, own: &str) -> CustomerId {
         if spec.is_scoped() { CustomerId::from(format!("{self}:{own}")) } else { CustomerId::from(own) }
     }
@@ -104,8 +101,7 @@ impl Site {
         all.find(|one| is_meant(one.1))
     }
 
-    /// The company's own system for a call of this queue and this client company: that of the queue, or else
-    /// of the client company, or else the one for everybody.
+    /// The CRM for a call: the queue's, else the client's, else the unscoped one.
     pub fn crm_of(&self, queue: Option<&QueueName>, client: Option<&ClientName>) -> Option<(&CrmName, &CrmSpec)> {
         let of_queue = queue.and_then(|queue| self.find_crm(|spec| spec.queues.contains(queue)));
         let of_client = || {
@@ -116,8 +112,8 @@ impl Site {
         of_queue.or_else(of_client).or_else(of_all)
     }
 
-    /// The id by which this system knows a customer; `None` for a customer of another company, whose id may be
-    /// somebody else's there. Without a system, the id that was written here.
+    /// A customer's id in this CRM; `None` for another company's customer, whose id could match a different person
+    /// there. Without a CRM, an unprefixed id is returned unchanged.
     pub fn external_id<'c>(&self, crm: Option<&CrmName>, id: &'c CustomerId) -> Option<&'c str> {
         let whole = id.as_str();
         let told = whole.split_once(':').filter(|(from, _)| {
@@ -128,7 +124,7 @@ impl Site {
             let is_theirs = crm.is_some_and(|crm| crm.as_str() == from);
             return is_theirs.then_some(own);
         }
-        // If such a system tells who calls, its customers have its name before their ids.
+        // A scoped CRM with a customer lookup prefixes all its ids, so an unprefixed id belongs elsewhere.
         let spec = crm.and_then(|crm| self.crms.get(crm));
         let is_others = spec.is_some_and(|spec| spec.is_scoped() && spec.card.is_some());
         (!is_others).then_some(whole)

@@ -1,4 +1,4 @@
-//! Tables of customers that the exchange copies by itself, again and again.
+//! Periodic import of customer tables (CRM sync).
 
 use std::collections::BTreeMap;
 
@@ -8,17 +8,17 @@ use smart_default::SmartDefault;
 use super::{CallLogTarget, LookupSource, Site};
 use crate::ids::{CopyName, LookUpName};
 
-/// A table of customers at a place of the company.
+/// An external customer table to sync.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(rename = "CopySpec")]
 pub struct SyncSpec {
     #[default(SyncSource::Url(String::new()))]
     pub from: SyncSource,
-    /// Whether the exchange has a secret for it, which is kept apart, sealed.
+    /// Whether a secret is set. It is stored separately, encrypted.
     pub has_secret: bool,
-    /// Certificates of the authorities that may vouch for the host, in PEM; `None` = the usual ones.
+    /// CA certificates (PEM); `None` uses the default roots.
     pub authorities: Option<String>,
-    /// The time from the end of one copy to the beginning of the next, ms.
+    /// The delay between the end of one sync and the start of the next, in ms.
     #[default(900_000)]
     pub every_ms: u64,
     /// The layout of a JSON API.
@@ -29,16 +29,16 @@ pub struct SyncSpec {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "CopyFrom")]
 pub enum SyncSource {
-    /// A CSV file at an HTTP address.
+    /// A CSV file at an HTTP URL.
     Url(String),
-    /// A CSV file of this name in a folder that every machine has for them.
+    /// A CSV file of this name in each node's sync directory.
     File(String),
-    /// A program at `HOST:PORT` that speaks the line protocol of `docs/integrators/line-protocol.md`.
+    /// A server at `HOST:PORT` that implements `docs/integrators/line-protocol.md`.
     Line(String),
 }
 
 impl SyncSource {
-    /// The host that is asked, as look-ups name it. A file has none.
+    /// The remote host as a lookup source. A file has none.
     pub fn host(&self) -> LookupSource {
         match self {
             Self::Url(url) => LookupSource::Url(url.clone()),
@@ -49,29 +49,26 @@ impl SyncSource {
 }
 
 impl CopyName {
-    /// Begins the ids of its imports.
     const IMPORT: &'static str = "copy:";
 
-    /// The id of its import among those of the customers.
+    /// The id of its customer import.
     pub fn import_id(&self) -> String {
         format!("{}{self}", Self::IMPORT)
     }
 
-    /// True for the id of an import that is a periodic copy.
+    /// True if the import id belongs to a CRM sync.
     pub fn is_import_id(id: &str) -> bool {
         id.starts_with(Self::IMPORT)
     }
 
-    /// The name under which its secret is kept among those of look-ups. No look-up can have it, because
-    /// names have no blanks.
+    /// The name of its secret in the lookup secret store. It cannot collide, since lookup names contain no spaces.
     pub fn secret(&self) -> LookUpName {
         LookUpName::from(format!("copy {self}"))
     }
 }
 
 impl Site {
-    /// The host that gets the secret of this name; `None` if the site has no such look-up, copy or system of
-    /// a company.
+    /// The host that this secret is sent to; `None` if no lookup, sync, CRM or other integration uses it.
     pub fn host_of(&self, secret: &LookUpName) -> Option<LookupSource> {
         let mut copies = self.copies.iter();
         let mut crms = self.crms.iter();
@@ -87,8 +84,7 @@ impl Site {
         }
     }
 
-    /// The hosts that are asked with a secret, by the name under which that is kept: those of look-ups, of
-    /// copies, and of companies' own systems.
+    /// The hosts of all lookups, syncs, CRMs and other integrations that use a secret, by secret name.
     pub fn hosts_with_secret(&self) -> BTreeMap<LookUpName, LookupSource> {
         let look_ups = self.look_ups.iter().filter(|(_, spec)| spec.has_secret);
         let look_ups = look_ups.map(|(name, spec)| (name.clone(), spec.from.clone()));

@@ -1,5 +1,4 @@
-//! The parts of a site that help agents in their talks: outcomes to choose from, scripts, answers to usual
-//! questions, and the cities of numbers.
+//! Agent desktop configuration: outcomes, agent scripts, the FAQ and area-code cities.
 
 use std::collections::BTreeMap;
 
@@ -9,29 +8,26 @@ use strowger_types::named_enum;
 use super::SecureDtmfSpec;
 use crate::ids::{BlobId, ClientName, KindName};
 
-/// The parts of a site for the screens of agents.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[serde(rename = "WorkplaceSpec")]
 pub struct DesktopSpec {
-    /// The shared outcomes, in the order written: up to three levels with `/` between them. Phones
-    /// choose one by its place, from 1.
+    /// The shared outcomes in configuration order, with up to three levels separated by `/`. Phones select one by its
+    /// 1-based index.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub outcomes: Vec<String>,
-    /// The kinds of the cases that outcomes open, by outcome.
+    /// The case type that each outcome opens.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub cases: BTreeMap<String, KindName>,
-    /// Scripts for talks, by name.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub guides: BTreeMap<String, AgentScriptSpec>,
-    /// Usual questions with their answers, in sites that were written before these had a file of their own.
+    /// Legacy inline FAQ entries, from sites stored without a FAQ file.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub faq: Vec<FaqEntry>,
-    /// The file with the usual questions and answers, which each node has.
+    /// The FAQ file, replicated to every node.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub questions: Option<FaqFile>,
-    /// Cities by the first digits of their numbers, with the country code and without `+`. They come before
-    /// those that the exchange knows.
+    /// City names by number prefix, with the country code and without `+`. They override the built-in table.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub cities: BTreeMap<String, String>,
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
@@ -39,18 +35,17 @@ pub struct DesktopSpec {
 }
 
 named_enum! {
-    /// Whether agents have to choose an outcome after the talks of a queue.
+    /// Whether agents must select an outcome after a queue's calls.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     pub enum OutcomeRule {
-        /// They may.
         #[default]
         Asked = "asked",
-        /// Wrap-up does not end before they have.
+        /// Wrap-up does not end until an outcome is selected.
         Forced = "forced",
     }
 }
 
-/// A script for a talk: what the agent says, step by step. The first step is where it begins.
+/// A branching agent script, which starts at its first step.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "GuideSpec")]
 pub struct AgentScriptSpec {
@@ -58,7 +53,7 @@ pub struct AgentScriptSpec {
 }
 
 impl AgentScriptSpec {
-    /// True if these answers lead on from the first step, one after the other.
+    /// True if these answers form a path from the first step.
     pub fn is_valid_path(&self, answers: &[String]) -> bool {
         let mut step = self.steps.first();
         answers.iter().all(|answer| {
@@ -73,11 +68,11 @@ impl AgentScriptSpec {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "GuideStep")]
 pub struct AgentScriptStep {
-    /// Its name within the script.
+    /// Unique within the script.
     pub id: String,
-    /// The words of the agent.
+    /// The text that the agent reads out.
     pub say: String,
-    /// The answers of the other party that lead on; none at an end.
+    /// The customer's possible answers; empty for a final step.
     pub choices: Vec<AgentScriptChoice>,
 }
 
@@ -86,12 +81,12 @@ pub struct AgentScriptStep {
 #[serde(rename = "GuideChoice")]
 pub struct AgentScriptChoice {
     pub label: String,
-    /// The step that follows.
+    /// The id of the next step.
     pub go: String,
 }
 
-/// The usual questions of a site. They are no part of its row: that is read and written whole, for each version, and they
-/// may have megabytes.
+/// A site's FAQ. It can be megabytes in size, so it is stored outside the site row, which is read and written whole for
+/// every version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaqFile {
     /// A list of [`FaqEntry`] in JSON.
@@ -103,7 +98,7 @@ pub struct FaqFile {
 pub struct FaqEntry {
     pub question: String,
     pub answer: String,
-    /// Other words under which people look for it.
+    /// Additional search terms.
     pub keywords: Vec<String>,
     /// The client that it belongs to; `None` if it is shared.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]

@@ -12,7 +12,7 @@ const HYSTERESIS: u64 = 10;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(default)]
 pub struct DialerSpec {
-    /// The highest share of answered calls that may be abandoned; below 100.
+    /// The highest fraction of answered calls that may be abandoned; below 100.
     #[default(3)]
     pub abandon_max_percent: u32,
     /// Played on an abandoned call; `None` = the system prompt.
@@ -25,12 +25,13 @@ pub struct DialerSpec {
     pub local_hours: bool,
     /// The queue's agents leave the campaign below this service level.
     pub blend_below_percent: Option<u64>,
-    /// They return at this one.
+    /// The service level at which they return.
     pub blend_resume_percent: Option<u64>,
 }
 
 impl DialerSpec {
-    /// Whether the agents should serve only inbound calls at this service level, which is `None` without callers.
+    /// Whether the agents should be blended to inbound calls at this service level, which is `None` if there were no
+    /// calls.
     pub fn blends(&self, is_blended: bool, sl_permille: Option<u64>) -> bool {
         let (Some(below), Some(level)) = (self.blend_below_percent, sl_permille) else {
             return false;

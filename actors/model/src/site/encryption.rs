@@ -1,4 +1,4 @@
-//! Whether the signalling and the sound of an extension or a trunk are encrypted.
+//! Signalling and media encryption for extensions and trunks.
 
 use serde::{Deserialize, Serialize};
 use strowger_types::named_enum;
@@ -8,27 +8,25 @@ use crate::call::{Caller, Transport};
 use crate::ids::Extension;
 
 named_enum! {
-    /// How much encryption an extension or a trunk uses, for signalling and for sound.
+    /// The signalling and media encryption policy of an extension or trunk.
     ///
-    /// Calls are in the clear unless the site says otherwise, as in most exchanges: a phone first needs
-    /// the certificate of the exchange's own authority, and one that has a connection open must
-    /// open another when a node dies, while a phone that sends datagrams notices nothing.
+    /// Encryption is off by default, as on most PBXs: a phone first needs the cluster's CA certificate, and a TLS phone
+    /// must reconnect after a node failure, which a UDP phone does not notice.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     #[serde(rename = "Secure")]
     pub enum EncryptionPolicy {
-        /// Signalling as the far end likes, and sound in the clear.
+        /// Any signalling transport, with unencrypted media.
         #[default]
         Off = "off",
-        /// With far ends that can do it.
+        /// Encrypts if the far end supports it.
         Wanted = "wanted",
-        /// Nothing goes on in the clear.
+        /// Refuses unencrypted signalling and media.
         Required = "required",
     }
 }
 
 impl Site {
-    /// The encryption that the site wants for this party: that of the trunk over which it talks, or that of
-    /// its extension.
+    /// The policy of the party's trunk, or else of its extension.
     pub fn encryption_for(&self, party: &Caller) -> EncryptionPolicy {
         let said = match (&party.trunk, &party.extension) {
             (Some(trunk), _) => self.trunks.get(trunk).map(|spec| spec.secure),
@@ -38,8 +36,7 @@ impl Site {
         said.unwrap_or_default()
     }
 
-    /// True if the site wants encryption for any extension or trunk, or has phones in browsers, which always
-    /// encrypt.
+    /// True if any extension or trunk enables encryption, or the site has WebRTC phones, which always encrypt.
     pub fn uses_encryption(&self) -> bool {
         let extensions = self.extensions.values().map(|spec| spec.secure);
         let mut all = self.trunks.values().map(|spec| spec.secure).chain(extensions);

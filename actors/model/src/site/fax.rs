@@ -9,9 +9,9 @@ use crate::ids::QueueName;
 /// A `[[fax]]` section.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct FaxSpec {
-    /// The queue that gets received faxes. It also decides the client and the access scope.
+    /// The queue to which inbound faxes are routed. It also determines the client and the access scope.
     pub queue: Option<QueueName>,
-    /// The addresses that get received faxes.
+    /// The fax-to-email recipients.
     pub email: Vec<String>,
     pub caller_id: Option<String>,
     /// The header line of sent pages; empty for none.
@@ -25,7 +25,7 @@ pub struct FaxSpec {
     /// Calls per outbound fax.
     #[default(3)]
     pub attempts: u32,
-    /// The pause between them.
+    /// The delay between attempts.
     #[default(300_000)]
     pub retry_ms: u64,
 }
@@ -37,7 +37,7 @@ impl Site {
         self.fax_number(line).filter(|number| is_set || number.starts_with(['+', '0']))
     }
 
-    /// The number of a fax line: its caller ID, or else the longest number that leads to it.
+    /// The number of a fax line: its caller ID, or else the longest number that routes to it.
     pub fn fax_number(&self, line: &str) -> Option<&String> {
         self.faxes.get(line)?.caller_id.as_ref().or_else(|| {
             let target = Target::Script(Script::Fax(line.to_owned()));

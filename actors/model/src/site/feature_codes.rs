@@ -1,12 +1,12 @@
-//! The codes that phones dial: to forward their calls, to be left alone, to pass calls on, and for more. A
-//! site may change them, and switches one off with an empty text.
+//! Feature codes: call forwarding, DND, transfer and others. A site can override a code, or disable it with an empty
+//! string.
 
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
 use crate::pbx::forwarding::ForwardWhen;
 
-/// Codes of phones. A number follows those that begin a forward; without one the forward ends.
+/// The site's feature codes. A forwarding code is followed by the target number; on its own, it cancels the forward.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(default)]
 #[serde(rename = "Codes")]
@@ -21,47 +21,46 @@ pub struct FeatureCodes {
     pub forward_no_answer: String,
     #[default("*74")]
     pub forward_unreachable: String,
-    /// Phones do not ring.
     #[default("*78")]
     pub dnd_on: String,
-    /// Phones ring again.
     #[default("*79")]
     pub dnd_off: String,
-    /// Toggles Follow Me; a number may follow. It yields to everything else in the dial plan, so [`Self::all`] omits it.
+    /// Toggles Follow Me; a number may follow. It has the lowest precedence in the dial plan, so [`Self::all`] omits
+    /// it.
     #[serde(skip_serializing_if = "is_default_follow_me")]
     #[default(FOLLOW_ME.to_owned())]
     pub follow_me: String,
-    /// Answers a call that rings elsewhere; an extension may follow.
+    /// Call pickup; an extension may follow for directed pickup.
     #[default("*8")]
     pub pickup: String,
     /// Calls the extension that follows with auto-answer. Off by default, since it opens a microphone.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub intercom: String,
-    /// The echo test. It yields to every other code and number.
+    /// The echo test. Every other code and number takes precedence.
     #[serde(skip_serializing_if = "is_usual_echo_test")]
     #[default(ECHO_TEST.to_owned())]
     pub echo_test: String,
-    /// During a talk: the number follows of a party that is asked before the other one is passed on.
+    /// In-call attended transfer, followed by the target number.
     #[serde(skip_serializing_if = "is_usual_transfer")]
     #[default(TRANSFER.to_owned())]
     pub transfer: String,
-    /// While a party is asked: it talks with both others from now on.
+    /// Turns a consultation into a three-way call.
     #[serde(skip_serializing_if = "is_usual_join")]
     #[default(JOIN.to_owned())]
     pub join: String,
-    /// During a talk: it is recorded from now on, or no more.
+    /// Toggles recording during a call.
     #[serde(skip_serializing_if = "is_usual_record")]
     #[default(RECORD.to_owned())]
     pub record: String,
-    /// Plays the messages of the extension; that of another one may follow.
+    /// Voicemail retrieval; another extension may follow.
     #[serde(skip_serializing_if = "is_usual_messages")]
     #[default(MESSAGES.to_owned())]
     pub messages: String,
-    /// The prefix that dials an extension's voicemail box; `None` is `*`. It yields to every other code, so it is not
-    /// among [`Self::all`].
+    /// The prefix that dials an extension's voicemail box; `None` is `*`. Every other code takes precedence, so
+    /// [`Self::all`] omits it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub voicemail: Option<String>,
-    /// The agent at the phone takes the next task of a campaign.
+    /// Requests the agent's next campaign task.
     #[serde(skip_serializing_if = "is_usual_next_task")]
     #[default(NEXT_TASK.to_owned())]
     pub next_task: String,
@@ -73,7 +72,6 @@ fn is_default_follow_me(code: &str) -> bool {
     code == FOLLOW_ME
 }
 
-/// The code as it was before sites could change it.
 const TRANSFER: &str = "*2";
 
 fn is_usual_transfer(code: &str) -> bool {
@@ -86,28 +84,24 @@ fn is_usual_echo_test(code: &str) -> bool {
     code == ECHO_TEST
 }
 
-/// As for [`TRANSFER`].
 const JOIN: &str = "*3";
 
 fn is_usual_join(code: &str) -> bool {
     code == JOIN
 }
 
-/// As for [`TRANSFER`].
 const RECORD: &str = "*4";
 
 fn is_usual_record(code: &str) -> bool {
     code == RECORD
 }
 
-/// As for [`TRANSFER`].
 const MESSAGES: &str = "*97";
 
 fn is_usual_messages(code: &str) -> bool {
     code == MESSAGES
 }
 
-/// As for [`TRANSFER`].
 const NEXT_TASK: &str = "*10";
 
 fn is_usual_next_task(code: &str) -> bool {
@@ -120,7 +114,7 @@ impl FeatureCodes {
         self.voicemail.as_deref().unwrap_or("*")
     }
 
-    /// All, each with the name of its key in the site file.
+    /// The codes, each with its key in the site file.
     pub fn all(&self) -> [(&'static str, &str); 14] {
         [
             ("forward_none", &self.forward_none),
@@ -145,7 +139,7 @@ impl FeatureCodes {
         digits.strip_prefix(self.follow_me.as_str()).filter(|_| !self.follow_me.is_empty())
     }
 
-    /// The forward that dialled digits begin with, its code, and the number behind it.
+    /// Parses dialled digits into the forwarding condition, its code and the target number.
     pub fn parse_forward<'d>(&self, digits: &'d str) -> Option<(ForwardWhen, &'d str, &'d str)> {
         let codes = [
             (ForwardWhen::Always, &self.forward_always),

@@ -1,7 +1,6 @@
-//! Menus and flows of a site: what callers hear, what they may press, and where that leads. A mailbox is a
-//! place of this kind too, from which no way leads on.
+//! IVR menus and flows: prompts, DTMF options and their targets. A mailbox is also a script, with no outgoing routes.
 //!
-//! A caller who presses nothing must not be led in circles: [`find_routing_loop`] finds such sites.
+//! A caller who gives no input must not loop forever; [`find_routing_loop`] detects such configurations.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -48,13 +47,13 @@ impl fmt::Display for Script {
     }
 }
 
-/// A sound that is played to a caller in a menu or flow, or a text that is spoken.
+/// An IVR prompt: an audio file or TTS text.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct Prompt {
-    /// The sound. A text with values has none of its own, but a hash that no other prompt has.
+    /// The audio blob. A text with variables has no audio, so this is only a unique hash.
     #[default(BlobId([0; 32]))]
     pub sound: BlobId,
-    /// The name of its file, or the text, as the site writes it.
+    /// The file name or text, as configured.
     pub file: String,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub text: Option<TextSpec>,
@@ -70,7 +69,7 @@ impl fmt::Display for Prompt {
 }
 
 impl Prompt {
-    /// The text as a caller with these values hears it; `None` if the sound alone is played.
+    /// The TTS text rendered with these variables; `None` if the stored audio is played.
     pub fn tts_text(&self, values: &BTreeMap<String, String>) -> Option<SpokenText> {
         let text = self.text.as_ref()?;
         let has_values = text.variable_names().next().is_some();
@@ -96,14 +95,14 @@ fn prompts_of(step: &FlowStep) -> impl Iterator<Item = &Prompt> {
     one.into_iter().chain(other)
 }
 
-/// Where a caller goes on from a menu or flow.
+/// The destination of a menu option or flow step.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Onward")]
 pub enum IvrTarget {
     To(Target),
-    /// The same menu again.
+    /// Repeats the menu.
     Repeat,
-    /// Back to the menu or flow from which the caller came.
+    /// Returns to the previous menu or flow.
     Back,
     #[default]
     HangUp,
@@ -122,16 +121,16 @@ impl fmt::Display for IvrTarget {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct MenuSpec {
-    /// Names the choices.
+    /// Announces the options.
     pub prompt: Prompt,
     pub keys: BTreeMap<DtmfDigit, IvrTarget>,
-    /// How long the exchange waits for a key behind the prompt, ms.
+    /// The DTMF timeout after the prompt, in ms.
     #[default(limits::ANSWER_WAIT_MS)]
     pub wait_ms: u64,
-    /// How often the prompt is played to a caller who presses no key of the menu.
+    /// The number of attempts without a valid digit.
     #[default(limits::ANSWER_TRIES)]
     pub tries: u32,
-    /// Where such a caller goes then.
+    /// The target once all attempts have failed.
     pub otherwise: IvrTarget,
     /// Direct dial and the prompt language.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -140,7 +139,7 @@ pub struct MenuSpec {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FlowSpec {
-    /// Its steps, in order. The last one leads on.
+    /// The steps in order; the last one must route the call.
     pub steps: Vec<FlowStep>,
     /// Direct dial and the prompt language.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -151,14 +150,14 @@ pub struct FlowSpec {
 pub enum FlowStep {
     Play(Prompt),
     Ask(CollectSpec),
-    /// Leads on if a value is this one; otherwise the next step follows.
+    /// Branches if the variable equals `is`, otherwise falls through.
     When {
         name: String,
-        /// The value that it is compared with.
+        /// The value to compare with.
         is: String,
         go: IvrTarget,
     },
-    /// Leads on while these hours are open; otherwise the next step follows.
+    /// Branches during these opening hours, otherwise falls through.
     During {
         hours: HoursName,
         go: IvrTarget,
@@ -169,7 +168,7 @@ pub enum FlowStep {
     },
     Go(IvrTarget),
     LookUp(LookupStep),
-    /// Records something that the caller says. The next step follows once that is safe.
+    /// Records the caller. The flow continues once the recording is durable.
     Record(RecordStep),
     /// Sets a routing attribute of the call.
     Assign(Attribute),
@@ -181,7 +180,7 @@ pub enum FlowStep {
     GoVariable(VariableTarget),
 }
 
-/// What an instant step does to the call: mostly, it sets a routing attribute.
+/// The effect of a non-blocking step, usually a routing attribute.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Attribute {
     /// The customer's id. In a site, it may contain variables.
@@ -190,7 +189,7 @@ pub enum Attribute {
     Skill(SkillRule),
     /// Added to the weight of the customer's tier.
     Priority(i64),
-    /// A text for the caller. In a site, it may contain variables.
+    /// An SMS to the caller. In a site, it may contain variables.
     Sms(AccountId, String),
 }
 
@@ -205,21 +204,20 @@ impl fmt::Display for Attribute {
     }
 }
 
-/// A question that callers answer with digits.
+/// A step that plays a prompt and collects DTMF digits.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "AskSpec")]
 pub struct CollectSpec {
     pub prompt: Prompt,
-    /// The digits that answer it.
     pub digits: DigitRule,
     /// The valid answers, as inclusive ranges; empty accepts any.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub accept: Vec<(u32, u32)>,
-    /// How long the exchange waits for the first digit behind the question, ms.
+    /// The first-digit timeout after the prompt, in ms.
     pub wait_ms: u64,
-    /// How often the question is put to a caller who does not answer it.
+    /// The number of attempts without valid input.
     pub tries: u32,
-    /// Where such a caller goes then.
+    /// The target once all attempts have failed.
     pub otherwise: IvrTarget,
 }
 
@@ -242,35 +240,34 @@ impl CollectSpec {
     }
 }
 
-/// The digits that answer a question.
+/// The input that a collect step accepts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "AskedDigits")]
 pub enum DigitRule {
-    /// Any, within these bounds.
+    /// Any digits, within these length bounds.
     Any {
         least: usize,
         most: usize,
-        /// Name of the value that they become.
+        /// The variable that stores the digits.
         into: String,
     },
-    /// These alone. What a caller types is secret: only whether it was right is written anywhere.
+    /// A fixed code. The input is secret: only whether it matched is recorded.
     Code(String),
-    /// Secret ones that the site does not know itself, such as the PIN of each customer.
+    /// Secure digits that are verified externally, such as a customer's PIN.
     Checked(SecureDtmfCheck),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "LookUpStep")]
 pub struct LookupStep {
-    /// Where, by its name in the site.
+    /// The name of the lookup in the site.
     pub look_up: LookUpName,
-    /// The key that is looked up, in which `{order}` stands for the value `order`.
+    /// The lookup key; `{order}` expands to the variable `order`.
     pub key: String,
-    /// How long the caller waits for the answer at most, ms.
     pub timeout_ms: u64,
-    /// Where callers go without an answer.
+    /// The target on a timeout or error.
     pub otherwise: IvrTarget,
-    /// Where callers go whose key is unknown there; `None` = as without an answer.
+    /// The target if the key is not found; `None` uses `otherwise`.
     pub unknown: Option<IvrTarget>,
 }
 
@@ -280,33 +277,31 @@ impl LookupStep {
     }
 }
 
-/// Something that callers say, and that is recorded.
+/// A step that records the caller.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordStep {
-    /// The question. A tone follows it, behind which the caller speaks.
+    /// Played before the beep that starts the recording.
     pub prompt: Prompt,
-    /// Name of the value that becomes the id of the recording.
+    /// The variable that stores the recording's id.
     pub into: String,
-    /// The mailbox or queue that gets the recording, besides the call.
+    /// The mailbox or queue that owns the recording, in addition to the call.
     pub owner: Option<RecordingOwner>,
-    /// Asks the caller behind the recording whether to hear it (1) or to speak anew (2); `None` = does not
-    /// ask.
+    /// Played after recording, to offer playback (1) or re-recording (2); `None` skips the review.
     pub again: Option<Prompt>,
-    /// How long the caller may speak, ms.
     pub longest_ms: u64,
-    /// The silence that ends the recording, and how long the exchange waits for a key behind `again`, ms.
+    /// The silence timeout of the recording, and the DTMF timeout after `review_prompt`, in ms.
     pub wait_ms: u64,
-    /// How often the question is put to a caller who says nothing.
+    /// The number of attempts if the caller stays silent.
     pub tries: u32,
-    /// Where such a caller goes then, and everybody while there is no room for recordings.
+    /// The target once all attempts have failed, or if recording storage is full.
     pub otherwise: IvrTarget,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RecordingOwner {
-    /// It becomes a message in this mailbox.
+    /// Stored as a voicemail message in this mailbox.
     Mailbox(MailboxName),
-    /// The supervisors of this queue hear it among its recordings.
+    /// Listed among this queue's recordings for its supervisors.
     Queue(QueueName),
 }
 
@@ -325,7 +320,7 @@ impl FlowStep {
         matches!(self, Self::Go(_) | Self::GoVariable(_) | Self::Directory(_))
     }
 
-    /// Where it may lead instead of to the next step.
+    /// The targets it may branch to instead of continuing with the next step.
     fn ways(&self) -> impl Iterator<Item = &IvrTarget> {
         let (way, other) = match self {
             Self::Ask(ask) => (Some(&ask.otherwise), None),
@@ -380,7 +375,7 @@ impl Site {
         }
     }
 
-    /// Where a menu or flow may lead a caller who presses nothing.
+    /// The targets that a menu or flow can reach without caller input.
     fn ways_without_key(&self, script: &Script) -> Vec<&IvrTarget> {
         match script {
             Script::Menu(name) => {
@@ -393,7 +388,7 @@ impl Site {
                 for step in steps.flat_map(|flow| &flow.steps) {
                     ways.extend(step.ways());
                     if matches!(step, FlowStep::Ask(_) | FlowStep::Record(_) | FlowStep::Bot(_) | FlowStep::Go(_)) {
-                        // The next step follows on an answer, or never.
+                        // Later steps need input or are unreachable.
                         break;
                     }
                 }
@@ -403,7 +398,7 @@ impl Site {
         }
     }
 
-    /// The destinations to which callers come from this one although they press nothing.
+    /// The destinations that a caller can reach from this one without input.
     fn next_without_key(&self, from: &Target) -> Vec<Target> {
         let mut next = self.named_without_key(from);
         for spec in self.canaries.values() {
@@ -415,7 +410,7 @@ impl Site {
         next
     }
 
-    /// The same without canaries.
+    /// Like `no_input_successors`, but ignoring canaries.
     fn named_without_key(&self, from: &Target) -> Vec<Target> {
         let script = match from {
             Target::Script(script) => script,
@@ -444,7 +439,7 @@ impl Site {
             }
         }
         if leads_back {
-            // The caller may have come from any that leads here.
+            // `Back` may return to any script that routes here.
             let here = IvrTarget::To(from.clone());
             let is_here = |way: &&IvrTarget| {
                 **way == here
@@ -457,15 +452,13 @@ impl Site {
     }
 }
 
-/// Finds a way on which a caller who presses nothing comes back to the same menu or flow, perhaps
-/// through queues and ring groups. Returns the destinations on it, with the first one again at its end.
-/// Ways through queues or ring groups alone are found by
-/// `find_overflow_loop` and
-/// [`find_group_loop`](crate::site::find_group_loop).
+/// Finds a cycle through a menu or flow, possibly via queues and ring groups, that needs no caller input. Returns its
+/// destinations, with the first repeated at the end. Cycles of only queues or ring groups are found by
+/// `find_overflow_loop` and [`find_group_loop`](crate::site::find_group_loop).
 pub fn find_routing_loop(site: &Site) -> Option<Vec<Target>> {
     let mut done = BTreeSet::new();
     for start in site.scripts().map(Target::Script) {
-        // Depth first: the places on the present way, each with those still to be tried behind it.
+        // Depth-first search: the stack holds the current path, each node with its unvisited successors.
         let behind = site.next_without_key(&start);
         let mut way = vec![(start, behind)];
         while let Some((here, behind)) = way.last_mut() {

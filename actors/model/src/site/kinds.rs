@@ -1,5 +1,4 @@
-//! Customers and records as a site declares them: their fields, the kinds of record, and the campaigns for which
-//! customers are called.
+//! A site's CRM schema: customer fields, record kinds and campaigns.
 
 use std::collections::BTreeMap;
 
@@ -12,26 +11,26 @@ use crate::crm::field::FieldSpec;
 use crate::crm::record::{KindSpec, built_in_kinds};
 use crate::ids::{CampaignName, KindName};
 
-/// The part of a site about customers and records.
+/// The site's customer and record configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RecordsSpec {
-    /// Fields of customers, in the order written. Customers may have others, which are plain texts.
+    /// Customer fields in configuration order. Undeclared fields are plain text.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub customer_fields: Vec<FieldSpec>,
-    /// Kinds of record that the site names, by name. [`Site::kind`] also knows those that are built in.
+    /// The site's record kinds. [`Site::kind`] also resolves built-in ones.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub kinds: BTreeMap<KindName, KindSpec>,
-    /// Kinds of case that the site names, by name. [`Site::case_kind`] also knows those that are built in.
+    /// The site's case kinds. [`Site::case_kind`] also resolves built-in ones.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub cases: BTreeMap<KindName, CaseSpec>,
     /// The stations that take appointments, by name.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub stations: BTreeMap<String, StationSpec>,
-    /// Lists of calls that agents make, by name.
+    /// Outbound campaigns, by name.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub campaigns: BTreeMap<CampaignName, CampaignSpec>,
-    /// The most attempts that all campaigns together make on one person within seven days.
+    /// The maximum attempts per person in any seven days, across all campaigns.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub attempts_per_week: Option<u32>,
     /// The time zones of number prefixes; empty unless a campaign has local hours.
@@ -40,7 +39,7 @@ pub struct RecordsSpec {
 }
 
 impl Site {
-    /// A kind of record, as the site names it, or else as it is built in.
+    /// Looks up a record kind; the site's definition overrides a built-in one.
     pub fn kind(&self, name: &KindName) -> Option<&KindSpec> {
         let own = self.records.kinds.get(name);
         own.or_else(|| built_in_kinds().get(name))

@@ -1,8 +1,8 @@
-//! Limits for calls outside, what such calls cost, and which numbers are closed.
+//! Outbound call limits, rates and call barring.
 //!
-//! Numbers are compared in one form: with `+` and country code as far as that is known, otherwise as they
-//! are dialled, as numbers of services are. Everything that depends on the country is worked out when the
-//! site is read, so that nodes with another table of countries decide alike.
+//! Numbers are compared in normalized form: E.164 where the country is known, otherwise as dialled (service numbers,
+//! for example). Everything country-specific is resolved when the site is compiled, so that nodes with different
+//! country tables make the same decisions.
 
 use std::collections::BTreeMap;
 
@@ -14,59 +14,56 @@ use crate::time::TimeMs;
 
 const DAY_MS: i64 = 24 * 3_600_000;
 
-/// The limits of an extension, a client company or a trunk for calls outside. `None` means no limit.
+/// The outbound call limits of an extension, client or trunk. `None` is unlimited.
 ///
-/// Money is counted in millionths of the tenant's currency.
+/// Costs are in millionths of the tenant's currency.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LimitSpec {
-    /// Calls at once. That of an extension stands in its own field, `calls_out`.
+    /// Concurrent calls. An extension uses its own `calls_out` field instead.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub calls: Option<u32>,
-    /// Calls that may begin within any hour.
+    /// Call attempts in any hour.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub calls_per_hour: Option<u32>,
-    /// Begun minutes of talk in a day of the tenant's clock.
+    /// Started minutes of talk time per day, in the tenant's time zone.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub minutes_per_day: Option<u64>,
-    /// The same in a month.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub minutes_per_month: Option<u64>,
-    /// Their price in a day, in millionths.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub cost_per_day: Option<u64>,
-    /// The same in a month.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub cost_per_month: Option<u64>,
-    /// Numbers that are open or closed in another way than for the whole house.
+    /// Allow and deny rules that override the site-wide ones.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub numbers: Vec<NumberRule>,
-    /// An extension for which the rules of the house about numbers do not hold: a fixed device.
+    /// Exempts an extension, such as a fixed device, from the site-wide number rules.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub is_free: bool,
-    /// Opening hours outside which no call begins.
+    /// The opening hours during which calls may start.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub hours: Option<HoursName>,
 }
 
 impl LimitSpec {
-    /// True if calls, minutes or money have to be counted for it.
+    /// True if calls, minutes or cost must be tracked.
     pub fn needs_accounting(&self) -> bool {
         self.calls.is_some() || self.calls_per_hour.is_some() || self.limits_duration()
     }
 
-    /// True if a talk may have to end because of it.
+    /// True if it can cut off a connected call.
     pub fn limits_duration(&self) -> bool {
         self.minutes_per_day.is_some() || self.minutes_per_month.is_some() || self.limits_cost()
     }
 
-    /// True if it limits money: then the price of each call has to be known.
+    /// True if it limits cost, which requires a rate for every call.
     pub fn limits_cost(&self) -> bool {
         self.cost_per_day.is_some() || self.cost_per_month.is_some()
     }
 
-    /// True if calls to this number are open. `is_house` says that the rules of the house hold too; they
-    /// also do wherever some numbers are opened.
+    /// True if calls to this number are allowed. The site-wide rules apply if `inherits` is set, or if this limit has
+    /// an allow rule.
     pub fn allows_number(&self, house: &[NumberRule], number: &str, is_house: bool) -> bool {
         let holds = is_house && !self.is_free || self.numbers.iter().any(|rule| rule.is_open);
         let house = house.iter().filter(|_| holds);
@@ -74,14 +71,14 @@ impl LimitSpec {
     }
 }
 
-/// Opens or closes the numbers that begin with some digits.
+/// Allows or denies numbers by prefix.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NumberRule {
-    /// The beginning, such as `+49900` or `118`; an empty one fits all.
+    /// For example `+49900` or `118`; an empty prefix matches all numbers.
     pub prefix: String,
     pub is_open: bool,
-    /// It fits only numbers that have so many digits at most; 0 = all. Some whole numbers begin like the short ones of
-    /// services.
+    /// Matches only numbers of at most this many digits; 0 is unlimited. Some full numbers share a prefix with service
+    /// short codes.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub longest: u8,
 }
@@ -102,43 +99,43 @@ impl NumberRule {
     }
 }
 
-/// True if a number is open by these rules. The longest beginning counts, and the last of equal ones.
+/// True if the rules allow a number. The longest prefix wins, and the last rule breaks a tie.
 pub fn is_allowed<'r>(rules: impl Iterator<Item = &'r NumberRule>, number: &str) -> bool {
     let fits = rules.filter(|rule| rule.matches(number));
     let best = fits.max_by_key(|rule| rule.prefix.len());
     best.is_none_or(|rule| rule.is_open)
 }
 
-/// The price of calls to some numbers.
+/// The call rate for a number prefix.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RateSpec {
-    /// The beginning of the numbers; an empty one fits all.
+    /// An empty prefix matches all numbers.
     pub prefix: String,
-    /// A begun minute costs this, in millionths of the tenant's currency.
+    /// The price per started minute, in millionths of the tenant's currency.
     pub per_minute: u64,
 }
 
-/// Prices of calls outside for the tenant, and the numbers that are closed in the house.
+/// The tenant's outbound rates and site-wide call barring.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Tariff {
     /// The currency of all prices and limits, such as `EUR`.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub currency: String,
-    /// Prices; the longest beginning counts.
+    /// The longest matching prefix wins.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub rates: Vec<RateSpec>,
-    /// Numbers that are open or closed for everybody who has no rule of their own.
+    /// Site-wide allow and deny rules, which a limit's own rules override.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub numbers: Vec<NumberRule>,
-    /// Digits of the longest number that is dialled within a town without any prefix; 0 = not known.
+    /// The maximum length of a local number dialled without a prefix; 0 if unknown.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub local_digits: u8,
-    /// Digits of the longest number inside the country that is dialled without any prefix. Longer ones
-    /// begin with a country code. 0 = not known.
+    /// The maximum length of a national number dialled without a prefix; 0 if unknown. Longer numbers start with a
+    /// country code.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub national_digits: u8,
-    /// How far the tenant's clock is ahead of UTC, s, from each of these times on.
+    /// The tenant's UTC offsets in seconds, each with the time it takes effect.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub offsets: Vec<(TimeMs, i32)>,
     /// The price per started inbound minute, by toll-free number.
@@ -149,7 +146,7 @@ pub struct Tariff {
     pub rentals: BTreeMap<TrunkName, u64>,
 }
 
-/// A day and a month of the tenant's clock, as numbers that rise.
+/// Day and month ordinals in the tenant's time zone.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Periods {
     /// Days since 1970.
@@ -158,8 +155,7 @@ pub struct Periods {
     pub month: u32,
 }
 
-/// A time as a clock shows it that is so many seconds ahead of UTC from each of these times on: ms since the
-/// beginning of 1970 there.
+/// Converts a time to local ms since 1970, given UTC offsets in seconds and the times they take effect.
 pub fn local_ms(offsets: &[(TimeMs, i32)], at: TimeMs) -> i64 {
     let begun = offsets.iter().rev().find(|(from, _)| *from <= at);
     let offset_s = begun.map_or(0, |(_, offset_s)| i64::from(*offset_s));
@@ -168,14 +164,14 @@ pub fn local_ms(offsets: &[(TimeMs, i32)], at: TimeMs) -> i64 {
 }
 
 impl Tariff {
-    /// The price of a minute to this number; `None` if no rate says it.
+    /// The per-minute price for this number; `None` if no rate matches.
     pub fn price(&self, number: &str) -> Option<u64> {
         let fits = self.rates.iter().filter(|rate| number.starts_with(&rate.prefix));
         let best = fits.max_by_key(|rate| rate.prefix.len());
         best.map(|rate| rate.per_minute)
     }
 
-    /// The day and the month in which a time lies.
+    /// The local day and month that contain `at`.
     pub fn periods(&self, at: TimeMs) -> Periods {
         let local = local_ms(&self.offsets, at).max(0);
         let date = jiff::Timestamp::from_millisecond(local)
@@ -187,10 +183,10 @@ impl Tariff {
 }
 
 impl Site {
-    /// A number beyond the exchange in the form in which rules and prices are written. Neither codes before it
-    /// nor signs in it hide where a call goes.
+    /// Normalizes an external number to the form used by rules and rates, so that service codes and punctuation cannot
+    /// hide the destination.
     pub fn normalize_number(&self, dialled: &str) -> String {
-        // In `+49 (0)30 …` the prefix in brackets is dialled inside the country only.
+        // In `+49 (0)30 …` the bracketed trunk prefix is only dialled nationally.
         let whole = dialled_digits(&dialled.replace("(0)", ""));
         let number = if whole.starts_with('+') || whole.starts_with("00") { whole } else { dialled_digits(dialled) };
         let Numbering { country, trunk_prefix, international_prefix, .. } = &self.numbering;
@@ -198,10 +194,10 @@ impl Site {
             let rest = number.strip_prefix(prefix);
             rest.filter(|_| !prefix.is_empty())
         };
-        // No number inside a country begins with 00, whatever is dialled there before a country code.
+        // No national number starts with 00, whatever the country's international prefix.
         let abroad = behind(international_prefix).or_else(|| behind("00"));
         if let Some(abroad) = abroad.or_else(|| behind("+")) {
-            // Carriers read over a 0 behind the calling code that is dialled inside the country.
+            // Carriers ignore a trunk prefix 0 after the country code.
             let own = abroad.strip_prefix(country.as_str());
             let own = own.filter(|_| !country.is_empty() && trunk_prefix.starts_with('0'));
             let national = own.map(|own| own.trim_start_matches(trunk_prefix.as_str()));
@@ -225,8 +221,8 @@ impl Site {
     }
 }
 
-/// The digits that a carrier dials, which reads over all other signs: those behind codes such as `*31#`, and
-/// before any other `#`.
+/// The digits that a carrier would dial: those after service codes such as `*31#` and before the next `*` or `#`.
+/// Carriers ignore all other characters.
 fn dialled_digits(text: &str) -> String {
     let rest = behind_codes(text);
     let digits = rest.split(['*', '#']).next().unwrap_or_default();
@@ -234,8 +230,8 @@ fn dialled_digits(text: &str) -> String {
     digits.get(begin..).unwrap_or_default().to_owned()
 }
 
-/// False for a number that a carrier might read in another way than [`Site::normalize_number`] does. It could reach a
-/// number that is closed, at the price of another: `0088213456789;x=+49800`, `0%30442071234567`, `09*00123456`.
+/// False if a carrier might parse the number differently from [`Site::normalize_number`]. Such a number could reach a
+/// barred destination at another one's rate: `0088213456789;x=+49800`, `0%30442071234567`, `09*00123456`.
 pub(crate) fn is_unambiguous(number: &str) -> bool {
     let is_of_uri = number.chars().filter_map(narrow).any(|sign| "%;".contains(sign));
     let rest = behind_codes(number);
@@ -244,7 +240,7 @@ pub(crate) fn is_unambiguous(number: &str) -> bool {
     !is_of_uri && !digits.contains(['+', '*', '#'])
 }
 
-/// The usual form of the full-width digits and signs that Chinese keyboards write.
+/// Converts the full-width digits and symbols of Chinese input methods to ASCII.
 fn narrow(sign: char) -> Option<char> {
     match sign {
         '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(sign) - 0xfee0),
@@ -252,7 +248,7 @@ fn narrow(sign: char) -> Option<char> {
     }
 }
 
-/// The digits, `+`, `*` and `#` that follow the codes at the beginning.
+/// The digits, `+`, `*` and `#` that follow any leading service codes.
 fn behind_codes(text: &str) -> String {
     let signs = text.chars().filter_map(narrow);
     let signs = signs.filter(|sign| sign.is_ascii_digit() || "+*#".contains(*sign));
@@ -262,7 +258,7 @@ fn behind_codes(text: &str) -> String {
         let behind = match code.find(['*', '#']) {
             Some(0) => Some(code),
             Some(end @ 1..=4) => code.get(end + 1..),
-            // The two digits of `*67` are followed by the number at once.
+            // A two-digit code such as `*67` has no terminator.
             _ => code.get(2..),
         };
         rest = behind.unwrap_or_default();
@@ -354,7 +350,7 @@ mod tests {
             let found = [&plain, &opened, &device].map(|one| one.allows_number(&house, number, true));
             assert_eq!(found, own, "{number}");
         }
-        // A trunk or client company has no rules of the house unless it opens something.
+        // A trunk or client inherits the site-wide rules only if it has an allow rule.
         assert!(plain.allows_number(&house, "+44123456", false));
         assert!(!opened.allows_number(&house, "+44123456", false));
     }

@@ -1,5 +1,4 @@
-//! Where flows look something up while a caller waits: in the customers of the exchange, or at a host
-//! of the company.
+//! IVR data dips: lookups in the built-in customer table or on an external host.
 
 use std::collections::BTreeMap;
 
@@ -12,16 +11,16 @@ use crate::limits;
 #[serde(rename = "LookUpSpec")]
 pub struct LookupSpec {
     pub from: LookupSource,
-    /// The fields of an answer that become values of a flow. Others are not kept anywhere.
+    /// The response fields that become flow variables. All others are discarded.
     pub fields: Vec<String>,
-    /// Whether the exchange has a secret for it, which is kept apart, sealed.
+    /// Whether a secret is set. It is stored separately, encrypted.
     pub has_secret: bool,
-    /// Certificates of the authorities that may vouch for the host, in PEM; `None` = the usual ones.
+    /// CA certificates (PEM); `None` uses the default roots.
     pub authorities: Option<String>,
-    /// Questions that each node may have under way at once.
+    /// The maximum number of concurrent requests per node.
     #[default(8)]
     pub at_once: u32,
-    /// How long an answer is used again for the same key, ms; 0 = not at all.
+    /// The cache TTL of a response, in ms; 0 disables caching.
     #[default(60_000)]
     pub keep_ms: u64,
 }
@@ -29,17 +28,17 @@ pub struct LookupSpec {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "AnswersFrom")]
 pub enum LookupSource {
-    /// The customers that the exchange knows.
+    /// The built-in customer table.
     #[default]
     Customers,
-    /// An HTTP address, in which `{key}` stands for what is looked up.
+    /// An HTTP URL, in which `{key}` expands to the lookup key.
     Url(String),
-    /// A program at `HOST:PORT` that speaks the line protocol of `docs/integrators/line-protocol.md`.
+    /// A server at `HOST:PORT` that implements `docs/integrators/line-protocol.md`.
     Line(String),
 }
 
 impl LookupSource {
-    /// The address that is asked; empty for the customers of the exchange.
+    /// The remote address; empty for the built-in customer table.
     pub fn address(&self) -> &str {
         match self {
             Self::Customers => "",
@@ -49,7 +48,7 @@ impl LookupSource {
 }
 
 impl LookupSpec {
-    /// The values that an answer gives, without the fields that the site does not want.
+    /// The configured fields of a response, truncated to the size limit.
     pub fn values(&self, found: &BTreeMap<String, String>) -> BTreeMap<String, String> {
         let wanted = self.fields.iter().take(limits::LOOK_UP_FIELDS);
         let values = wanted.filter_map(|name| {

@@ -1,5 +1,4 @@
-//! One public address in front of all service addresses: that of a router, which forwards some of
-//! its ports to each of them.
+//! NAT: one public address whose router forwards a set of ports to each service address.
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -7,10 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use super::Site;
 
-/// SIP port of the public address that leads to the first service address. The next ports lead to
-/// the next ones.
+/// The public SIP port of the first service address; the others follow consecutively.
 const FIRST_PORT: u16 = 5_060;
-/// The same for secure WebSockets.
+/// The public secure WebSocket port of the first service address.
 const FIRST_WSS_PORT: u16 = 5_443;
 
 /// Private, loopback and link-local networks (RFC 1918, RFC 3927, RFC 4193, RFC 4291).
@@ -25,12 +23,12 @@ const USUAL_INSIDE: [&str; 8] = [
     "fe80::/10",
 ];
 
-/// The address that carriers and phones outside know.
+/// The public address that carriers and remote phones use.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Public")]
 pub struct NatSpec {
     pub address: IpAddr,
-    /// Networks whose hosts reach the service addresses themselves.
+    /// Networks that reach the service addresses directly, without NAT.
     pub inside: Vec<ipnet::IpNet>,
 }
 
@@ -45,9 +43,8 @@ impl Default for NatSpec {
 }
 
 impl Site {
-    /// The service addresses behind a router, each with the SIP port of the public address that leads to
-    /// it. They follow from the order in the site, and so stay when an address gets another holder. IPv6
-    /// addresses are reached without one.
+    /// The service addresses behind NAT, each with its public SIP port. Ports follow the order in the site, so they are
+    /// stable across failover. IPv6 addresses do not use NAT.
     pub fn public_ports(&self) -> impl Iterator<Item = (IpAddr, u16)> {
         let behind = self.service_addresses.iter().filter(|one| one.is_ipv4());
         behind.copied().zip(FIRST_PORT..)

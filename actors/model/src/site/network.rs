@@ -150,7 +150,7 @@ impl Site {
         secrets
     }
 
-    /// A key of this module that is in use. All need feature level 2.
+    /// The first of this module's site keys that is set, if any. All need feature level 2.
     pub(crate) fn network_key(&self) -> Option<&'static str> {
         let keys = [
             (!self.transcription.is_empty(), "[[transcription]]"),

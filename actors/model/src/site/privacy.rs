@@ -1,4 +1,4 @@
-//! How much of people outside is shown to whom: their numbers, and the names kept with customers.
+//! Masking of external parties' phone numbers and customer names, by role.
 
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
@@ -7,33 +7,33 @@ use strowger_types::named_enum;
 use crate::security::access::Role;
 
 named_enum! {
-    /// How much of people outside somebody is shown. Least restrictive first.
+    /// How much of an external party's identity is visible. Least restrictive first.
     #[derive(
         Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
     )]
     #[serde(rename = "Shows")]
     pub enum PrivacyLevel {
-        /// Whole numbers, and names.
+        /// Full numbers and names.
         #[default]
         Full = "full",
         /// The last four digits of numbers, and names.
         LastFour = "last 4",
-        /// Neither.
+        /// No numbers or names.
         Nothing = "none",
     }
 }
 
-/// How much each role is shown. Administrators are shown everything.
+/// The privacy level of each role. Administrators see everything.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(default)]
 pub struct Privacy {
     #[default(PrivacyLevel::Full)]
     pub supervisor: PrivacyLevel,
-    /// Agents, at their screens and at their phones.
+    /// Applies to both the agent desktop and the phone display.
     #[default(PrivacyLevel::Full)]
     pub agent: PrivacyLevel,
     /// Readers, such as wallboards and reports.
-    // A wallboard hangs where everybody passes by.
+    // Wallboards are visible to passers-by.
     #[default(PrivacyLevel::LastFour)]
     pub reader: PrivacyLevel,
 }

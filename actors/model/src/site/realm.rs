@@ -1,17 +1,17 @@
-//! The digest realm: what phones are asked for their password with.
+//! The digest authentication realm for phones.
 //!
-//! Of a password only a hash is kept that includes the realm (HA1, RFC 7616 §3.4.2). Phones answer whatever
-//! realm a challenge names. So the realm stays when somebody corrects the domain, and so do the passwords.
+//! Passwords are stored only as a hash that includes the realm (HA1, RFC 7616 §3.4.2), and phones accept whatever realm
+//! a challenge names. The realm is therefore kept when the domain changes, so that stored passwords stay valid.
 
 use super::Site;
 
 impl Site {
-    /// The realm of all challenges for phones: the first domain of the exchange.
+    /// The realm of all challenges to phones: the site's original domain.
     pub fn realm(&self) -> &str {
         self.first_domain.as_deref().unwrap_or(&self.domain)
     }
 
-    /// Keeps the realm of the site in force, `before`, so that the passwords made for it hold.
+    /// Carries over the realm of the previous site, so that stored password hashes stay valid.
     pub fn inherit_realm(&mut self, before: &Self) {
         let realm = before.realm();
         self.first_domain = (realm != self.domain).then(|| realm.to_owned());

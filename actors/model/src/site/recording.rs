@@ -1,4 +1,4 @@
-//! Recordings of calls, as a site orders them.
+//! Call recording settings.
 
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
@@ -7,22 +7,21 @@ use crate::ids::BlobId;
 use crate::ivr::speech::DtmfDigit;
 use crate::limits;
 
-/// Whether calls of a queue, agent or number are recorded. If several of them say something about a
-/// call, the last of these counts.
+/// The recording policy of a queue, agent or number. If several apply to a call, the latest variant in this enum wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum RecordRule {
-    /// When somebody of the house wants it.
+    /// On request by an internal user.
     OnDemand,
     Always,
-    /// No talk, even if somebody wants it.
+    /// Not even on demand.
     Never,
 }
 
 impl RecordRule {
-    /// All, in the order documents list them.
+    /// All variants, in documentation order.
     pub const ALL: [Self; 3] = [Self::Always, Self::OnDemand, Self::Never];
 
-    /// The word in the site file.
+    /// The value in the site file.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Always => "always",
@@ -32,16 +31,16 @@ impl RecordRule {
     }
 }
 
-/// Rules for all recordings of a site.
+/// Site-wide recording settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 #[serde(default)]
 pub struct Recordings {
     #[default(limits::RECORDINGS_DAYS)]
     pub days: u32,
-    /// Sound that says that a call is recorded; the parties hear it before.
+    /// The announcement played to the parties before recording starts.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub notice: Option<BlobId>,
-    /// The key with which a caller from outside refuses.
+    /// The DTMF digit with which an external caller opts out.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub refuse_key: Option<DtmfDigit>,
 }

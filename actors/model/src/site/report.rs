@@ -8,23 +8,23 @@ use crate::site::{PrivacyLevel, Site};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReportSpec {
-    /// Its subjects: each gets lines of its own.
+    /// The subject type; each subject gets its own rows.
     pub of: ReportOf,
-    /// Length of the intervals, each of which is a line.
+    /// The interval length; each interval is one row.
     pub by: ReportBy,
-    /// How often it is written, and so the period that it covers.
+    /// The schedule, which also sets the period covered.
     pub every: ReportEvery,
     pub format: ReportFormat,
-    /// Only what belongs to this client company.
+    /// Restricts the report to this client.
     pub client: Option<ClientName>,
-    /// The folder below `reports` in the data of the node that writes it; `None` = no file stays there.
+    /// The subdirectory of `reports` in the generating node's data directory; `None` stores no file.
     pub folder: Option<String>,
-    /// Addresses to which it is sent.
+    /// The recipients.
     pub email: Vec<String>,
-    /// How much of people outside the records of calls tell.
+    /// The privacy level of exported CDRs.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub shows: PrivacyLevel,
-    /// The saved report to run, instead of `of` and `by`.
+    /// The saved report to run, instead of `subject` and `interval`.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub saved: Option<ReportName>,
 }
@@ -32,12 +32,12 @@ pub struct ReportSpec {
 /// A query on the reporting database, with its chart.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SavedReportSpec {
-    /// Its heading; empty for its name.
+    /// The heading; empty uses the report's name.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub title: String,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub title_zh: String,
-    /// The note below it.
+    /// The note below the heading.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub description: String,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -88,7 +88,7 @@ impl Site {
 }
 
 named_enum! {
-    /// The subjects of a report.
+    /// The subject type of a report.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     pub enum ReportOf {
         #[default]
@@ -98,9 +98,9 @@ named_enum! {
         Client = "client",
         /// The whole tenant.
         Tenant = "tenant",
-        /// Not figures, but the record of each call.
+        /// Individual CDRs instead of statistics.
         Calls = "calls",
-        /// The monthly statement of a client company.
+        /// A client's monthly statement.
         Statement = "statement",
         /// The digital channels of each queue.
         Channel = "channel",
@@ -108,21 +108,21 @@ named_enum! {
 }
 
 named_enum! {
-    /// Length of the intervals of a report.
+    /// The interval length of a report.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     pub enum ReportBy {
-        /// A quarter of an hour.
+        /// 15 minutes.
         Quarter = "quarter",
         Hour = "hour",
         #[default]
         Day = "day",
-        /// The whole period in one line.
+        /// One row for the whole period.
         Whole = "whole",
     }
 }
 
 named_enum! {
-    /// How often a report is written.
+    /// How often a report is generated.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     pub enum ReportEvery {
         /// After each day.
@@ -141,7 +141,6 @@ named_enum! {
         /// An Excel workbook.
         #[default]
         Xlsx = "xlsx",
-        /// A table as text.
         Csv = "csv",
         /// A page with charts, covering all subjects.
         Html = "html",

@@ -1,4 +1,4 @@
-//! Ring groups of a site: extensions that ring together, or one after the other, for one number.
+//! Ring groups: extensions that ring simultaneously or sequentially for one number.
 
 use std::collections::BTreeMap;
 
@@ -14,30 +14,30 @@ named_enum! {
     /// The order in which the members of a ring group ring.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     pub enum RingOrder {
-        /// All at once; the first answer wins.
+        /// Ring all; the first to answer wins.
         #[default]
         All = "all",
-        /// One after the other, as the site lists them.
+        /// Hunt in configuration order.
         InTurn = "in_turn",
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct RingGroupSpec {
-    /// The extensions, in the order written.
+    /// The member extensions, in configuration order.
     pub members: Vec<Extension>,
     pub ring: RingOrder,
-    /// How long they ring together, or each of them in turn, ms.
+    /// The ring timeout in ms; per member when ringing sequentially.
     #[default(limits::GROUP_RING_MS)]
     pub ring_ms: u64,
-    /// Where the call goes if nobody answers; `None` = it ends.
+    /// The no-answer target; `None` ends the call.
     pub otherwise: Option<Target>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub record: Option<RecordRule>,
-    /// Members on outside numbers, each with its position among all members, in ascending order.
+    /// External members, each with its position among all members, in ascending order.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub outside: Vec<(usize, String)>,
-    /// Those need answer confirmation.
+    /// External members must confirm their answer.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub confirm: bool,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -47,7 +47,7 @@ pub struct RingGroupSpec {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GroupMember<'a> {
     Extension(&'a Extension),
-    /// An outside number, with the route's prefix.
+    /// An external number, with the route's prefix.
     Outside(&'a str),
 }
 
@@ -61,7 +61,7 @@ impl std::fmt::Display for GroupMember<'_> {
 }
 
 impl RingGroupSpec {
-    /// All members, in the order written.
+    /// All members, in configuration order.
     pub fn ring_order(&self) -> Vec<GroupMember<'_>> {
         let mut members: Vec<_> = self.members.iter().map(GroupMember::Extension).collect();
         for (position, number) in &self.outside {
@@ -71,8 +71,7 @@ impl RingGroupSpec {
     }
 }
 
-/// The first ring groups that lead to one another more often than a call may pass on, in their
-/// order: too many, or a circle.
+/// Finds the first chain of ring groups that exceeds the per-call hop limit, which includes any cycle.
 pub fn find_group_loop(groups: &BTreeMap<GroupName, RingGroupSpec>) -> Option<Vec<GroupName>> {
     groups.keys().find_map(|first| {
         let next = |name: &GroupName| match &groups.get(name)?.otherwise {

@@ -1,9 +1,9 @@
-//! How phones ring: distinctive ring, caller name prefixes and agents' outside numbers.
+//! How phones ring: distinctive ring, caller name prefixes and agents' external numbers.
 
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 
-/// What tells a phone which number or ring group a call is for.
+/// Indicates to a phone which number or ring group a call is for.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alerting {
     pub alert_info: Option<String>,
@@ -11,7 +11,7 @@ pub struct Alerting {
     pub name_prefix: Option<String>,
 }
 
-/// An agent's phone beyond a trunk.
+/// An agent's external phone, reached over a trunk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct OutsidePhone {
     /// Its number, with the route's prefix; `None` if the agent has none.

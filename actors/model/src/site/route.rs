@@ -54,7 +54,7 @@ impl RouteSpec {
             .is_some_and(|rest| self.pattern.as_ref().is_none_or(|pattern| pattern.matches(rest)))
     }
 
-    /// True if it carries the calls of this extension, or with `None`, those of the system and of trunks.
+    /// True if this extension may use the route; `None` stands for calls from the system or a trunk.
     pub fn permits(&self, by: Option<&Extension>) -> bool {
         self.extensions.is_empty() || by.is_some_and(|by| self.extensions.contains(by))
     }
@@ -65,7 +65,7 @@ impl RouteSpec {
         (!number.is_empty() && super::is_unambiguous(&number)).then_some(number)
     }
 
-    /// What it matches, in FreePBX's notation.
+    /// The match pattern, in FreePBX notation.
     pub fn label(&self) -> String {
         match &self.pattern {
             None => self.prefix.clone(),
@@ -74,8 +74,8 @@ impl RouteSpec {
         }
     }
 
-    /// The complete number behind the prepended digits. These may be an access code that the far end strips, so
-    /// call barring has to check it too.
+    /// The complete number after the prepended digits. These may be an access code that the far end strips, so call
+    /// barring has to check it too.
     pub fn embedded_number<'n>(&self, site: &Site, sent: &'n str) -> Option<&'n str> {
         let abroad = &site.numbering.international_prefix;
         let is_international = self.prepend.starts_with('+') || !abroad.is_empty() && self.prepend.starts_with(abroad);
@@ -90,7 +90,7 @@ impl Site {
         self.routes.iter().find(|route| route.permits(by) && route.matches(dialled))
     }
 
-    /// True if a route matches the number, whoever may use it.
+    /// True if any route matches the number, ignoring extension restrictions.
     pub fn has_route(&self, dialled: &str) -> bool {
         self.routes.iter().any(|route| route.matches(dialled))
     }
@@ -102,7 +102,7 @@ impl Site {
         matching.or_else(|| routes().find(|route| !route.prefix.is_empty() && dialled.starts_with(&route.prefix)))
     }
 
-    /// What to dial so that this route sends exactly this number.
+    /// The dial string that makes this route send exactly this number.
     pub fn dial_string_via(&self, route: &RouteSpec, number: E164) -> Option<String> {
         let (numbering, complete) = (&self.numbering, number.to_string());
         let digits = complete.trim_start_matches('+');
@@ -112,7 +112,7 @@ impl Site {
             format!("{}{national}", numbering.trunk_prefix),
             format!("{}{digits}", numbering.international_prefix),
         ];
-        // An open-ended pattern would pass these on as local numbers.
+        // An open-ended pattern would send these as local numbers.
         if !route.prepend.is_empty() || route.pattern.as_ref().is_some_and(DialPattern::has_fixed_length) {
             forms.extend([national, digits].map(str::to_owned));
         }

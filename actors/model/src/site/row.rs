@@ -1,4 +1,4 @@
-//! A version of the site, as it is stored.
+//! The stored form of a site version.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,15 +10,15 @@ use crate::security::tenure::Tenures;
 use crate::site::Site;
 use crate::time::TimeMs;
 
-/// A tenant's site in force.
+/// A tenant's active site.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SiteRow {
-    /// Rises by one with each change.
+    /// Incremented by each change.
     pub version: u64,
     pub applied_at: TimeMs,
     pub site: Arc<Site>,
     pub text: String,
-    /// Who has held its names.
+    /// The ownership history of its names.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub tenures: Arc<Tenures>,
     /// The routes to extensions that supervisors have configured.

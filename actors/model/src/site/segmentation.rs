@@ -1,4 +1,4 @@
-//! The worth of customers as a site sees it: values and segments, and how each tier is served.
+//! Customer segmentation: computed values, segments and per-tier service settings.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -9,64 +9,63 @@ use super::Site;
 use crate::crm::formula::{Formula, Type};
 use crate::ids::BlobId;
 
-/// The part of a site about the worth of customers.
+/// The site's segmentation settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[serde(rename = "StandingSpec")]
 pub struct ProfileSpec {
-    /// Segments of customers, in the order written.
+    /// In configuration order.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub segments: Vec<SegmentSpec>,
-    /// Values that the site names, in the order written. [`Site::computed_values`] also has those that are built in.
+    /// The site's computed values, in configuration order. [`Site::computed_values`] adds the built-in ones.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub values: Vec<ValueSpec>,
-    /// How the customers of tiers are served, beside their weight; by the name of the tier.
+    /// Service settings other than the weight, by tier name.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub tiers: BTreeMap<String, TierSpec>,
 }
 
-/// Customers who have something in common. A customer may belong to several segments.
+/// A customer segment. A customer may belong to several.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SegmentSpec {
     /// Its name in commands and formulas.
     pub name: String,
     pub title: String,
-    /// True for the customers who belong to it; `None` = for all.
+    /// The membership condition; `None` matches all customers.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub when: Option<Formula>,
-    /// Of these, only so many in a hundred belong to it: the best by the value in `by`.
+    /// Keeps only this top percentage of the matching customers, ranked by `by`.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub top_percent: Option<u64>,
-    /// The value by which customers are compared for `top_percent`; may be empty otherwise.
+    /// The value that ranks customers for `top_percent`; otherwise it may be empty.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub by: String,
-    /// The tier of its customers. Of several segments the first one with a tier counts.
+    /// The tier of its customers. The first matching segment with a tier wins.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub tier: Option<String>,
-    /// The line that agents read: what to offer its customers, or how to serve them. May be empty. Of several
-    /// segments the first one with such a line counts.
+    /// The offer or handling hint shown to agents; may be empty. The first matching segment with an offer wins.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub offer: String,
-    /// The script that agents see with the offer, in the place of the one of the queue.
+    /// The agent script shown with the offer, overriding the queue's.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub guide: Option<String>,
 }
 
-/// A value that is worked out for each customer.
+/// A value computed for each customer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ValueSpec {
     /// Its name in formulas.
     pub name: String,
     pub title: String,
     pub formula: Formula,
-    /// The form of what the formula gives.
+    /// The formula's result type.
     pub form: ValueForm,
-    /// An example that says what it means.
+    /// An illustrative example.
     pub example: String,
 }
 
-/// The form of a value that is worked out.
+/// The type of a computed value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ValueForm {
     /// A number, or an amount of money.
@@ -78,8 +77,7 @@ pub enum ValueForm {
 }
 
 impl ValueForm {
-    /// The form for what a formula of this type gives. `None` for several texts, and for lengths of time: these
-    /// change every day.
+    /// The value type for a formula's result type. `None` for text lists, and for durations, which change every day.
     pub fn from_type(is: &Type) -> Option<Self> {
         match is {
             Type::Number => Some(Self::Number),
@@ -100,22 +98,23 @@ impl ValueForm {
     }
 }
 
-/// How the customers of a tier are served.
+/// The service settings of a customer tier.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TierSpec {
-    /// So long a customer waits for the own agent before others may serve, ms; `None` = as the queue says.
+    /// How long a customer waits for their assigned agent before others may answer, in ms; `None` uses the queue's
+    /// setting.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub own_agent_ms: Option<u64>,
-    /// A customer is to be answered within this, ms. Without it the tier has no figures.
+    /// The answer-time target, in ms. Without it, the tier has no statistics.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub goal_ms: Option<u64>,
-    /// Played to its customers when they come to a queue, in the place of any other greeting.
+    /// Played on entering a queue, overriding any other greeting.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub greeting: Option<BlobId>,
 }
 
-/// The values that every site has, unless it names one of them with another formula.
+/// The built-in RFM values, which a site can override by name.
 fn built_in() -> &'static [ValueSpec] {
     static VALUES: LazyLock<[ValueSpec; 3]> = LazyLock::new(|| {
         let value = |name: &str, title: &str, form, (formula, example): (&str, &str)| ValueSpec {
@@ -140,7 +139,7 @@ fn built_in() -> &'static [ValueSpec] {
 }
 
 impl Site {
-    /// All values that are worked out for customers: those that are built in, and those of the site.
+    /// All computed values: the built-in ones, then the site's.
     pub fn computed_values(&self) -> Vec<&ValueSpec> {
         let own = &self.standing.values;
         let is_own = |name: &str| own.iter().any(|one| one.name == name);
@@ -157,7 +156,7 @@ impl Site {
         self.standing.segments.iter().find(|one| one.name == name)
     }
 
-    /// How the customers of a tier are served; `None` if there is nothing beside its weight.
+    /// A tier's service settings; `None` if it only has a weight.
     pub fn tier_spec(&self, tier: Option<&str>) -> Option<&TierSpec> {
         self.standing.tiers.get(tier?)
     }

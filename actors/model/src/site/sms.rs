@@ -26,7 +26,7 @@ named_enum! {
 }
 
 named_enum! {
-    /// What an SMSC means by `data_coding` 0.
+    /// The SMSC default alphabet (`data_coding` 0).
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     pub enum SmsAlphabet {
         /// Unpacked GSM-7.
@@ -38,7 +38,7 @@ named_enum! {
 }
 
 named_enum! {
-    /// How the text of a receipt writes the id of `submit_sm_resp`.
+    /// The format of the `submit_sm_resp` message id in a delivery receipt's text.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     pub enum ReceiptIds {
         /// Unchanged, apart from case and zero padding.

@@ -28,7 +28,7 @@ pub struct TranscriptionSpec {
     // The shortest payment card number.
     #[default(12)]
     pub mask_digits: u32,
-    /// Recordings transcribed at once.
+    /// The number of recordings transcribed concurrently.
     #[default(1)]
     pub concurrency: u32,
     /// It has a bearer token.
@@ -61,7 +61,7 @@ pub struct KeywordSpec {
 /// The script of a training call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct ScenarioSpec {
-    /// What the scripted caller says, in order.
+    /// The scripted caller's utterances, in order.
     pub turns: Vec<BlobId>,
     /// The silence that ends a reply.
     #[default(2_000)]

@@ -1,4 +1,4 @@
-//! Trunks of a site: where calls outside go, and how both sides know each other.
+//! SIP trunks: destinations, authentication and number formats.
 
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
@@ -7,49 +7,47 @@ use strowger_types::named_enum;
 use super::{EncryptionPolicy, LimitSpec};
 use crate::codec::Codec;
 
-/// One entry of a list that is tried in order. Neighbours that carry a weight share one
-/// turn: the first of them is drawn by weight, the rest follow.
+/// An entry of a failover list. Adjacent weighted entries form one priority group: the first to try is drawn by weight,
+/// and the rest follow.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Choice")]
 pub struct WeightedEntry<T> {
     pub what: T,
-    /// Its share among its weighted neighbours; 0 = has a turn of its own.
+    /// Its weight within its group; 0 if it is not part of a group.
     pub weight: u32,
 }
 
 impl<T> WeightedEntry<T> {
-    /// An entry with a turn of its own.
     pub fn unweighted(what: T) -> Self {
         Self { what, weight: 0 }
     }
 }
 
-/// The caller's number that a trunk's far end is shown.
+/// The caller ID presented on a trunk.
 #[derive(Clone, Debug, SmartDefault, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CallerId {
-    /// Always this one, without a name.
+    /// A fixed number, without a display name.
     Fixed(String),
-    /// The caller's own, with its beginning changed. With nothing removed and nothing put before,
-    /// it is passed on as it is.
+    /// The caller's own number, with its prefix rewritten. The default passes it through unchanged.
     #[default]
     Own {
         /// Leading characters removed.
         strip: usize,
-        /// Put before the rest.
+        /// Prepended after stripping.
         prepend: String,
     },
 }
 
 named_enum! {
-    /// How a trunk's far end and we know each other.
+    /// How a trunk is authenticated.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     pub enum TrunkAuth {
-        /// By the addresses of both sides.
+        /// By IP address.
         #[default]
         Ip = "ip",
-        /// By our registration: without it no call arrives, and calls out take the trunk last.
+        /// By registration. While unregistered, it receives no calls and is tried last for outbound calls.
         Register = "register",
-        /// In both ways; either suffices.
+        /// Both methods; either suffices.
         Both = "both",
     }
 }
@@ -57,22 +55,22 @@ named_enum! {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "DialAs")]
 pub enum DialFormat {
-    /// As they were dialled, without what the route removes.
+    /// As dialled, minus the digits that the route strips.
     #[default]
     AsDialled,
     /// With `+` and the country code.
     E164,
-    /// As they are dialled inside the tenant's country.
+    /// In the national format of the tenant's country.
     National,
     /// With the country code, but without `+`.
     E164NoPlus,
 }
 
 impl DialFormat {
-    /// All, in the order documents list them.
+    /// All variants, in documentation order.
     pub const ALL: [Self; 4] = [Self::AsDialled, Self::E164, Self::E164NoPlus, Self::National];
 
-    /// The word in the site file.
+    /// The value in the site file.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::AsDialled => "as-dialled",
@@ -84,51 +82,50 @@ impl DialFormat {
 }
 
 named_enum! {
-    /// How key presses travel over a trunk, in both directions.
+    /// The DTMF transport of a trunk, in both directions.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     #[serde(rename = "KeysAs")]
     pub enum TrunkDtmfMode {
-        /// As telephone events beside the audio (RFC 4733).
+        /// RTP telephone events (RFC 4733).
         #[default]
         Events = "events",
         Info = "info",
-        /// As tones within the audio (ITU-T Q.23).
+        /// In-band tones (ITU-T Q.23).
         Sound = "sound",
     }
 }
 
 named_enum! {
-    /// The user in the From header of calls that go out over a trunk.
+    /// The user part of the From header on outbound trunk calls.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     #[serde(rename = "FromAs")]
     pub enum FromUserMode {
         /// The caller's number.
         Caller = "caller",
-        /// Our account there. The caller's number stands beside it (RFC 3325).
+        /// Our account name; the caller's number is sent as the asserted identity (RFC 3325).
         Account = "account",
     }
 }
 
-/// Our account at a trunk's carrier. Its password is kept among the secrets.
+/// Our account with a trunk's carrier. Its password is in the secret store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct Account {
-    /// The account's number or name: we register it.
+    /// The number or name that we register.
     pub user: String,
-    /// SIP URI of the registrar; `None` if the carrier knows our addresses.
+    /// The registrar's SIP URI; `None` if the carrier authenticates us by IP address.
     pub registrar: Option<String>,
-    /// The realm whose challenges are answered; `None` = the registrar's host, and the realm it
-    /// names in its first challenge.
+    /// The realm whose challenges we answer; `None` accepts the registrar's host and the realm of its first challenge.
     pub realm: Option<String>,
-    /// Lifetime asked for when registering, s.
+    /// The requested registration expiry, in seconds.
     #[default(300)]
     pub expires_s: u32,
-    /// The name that answers challenges, if it is not `user`.
+    /// The authentication user name, if it differs from `user`.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub login: Option<String>,
 }
 
 impl Account {
-    /// The name that answers challenges.
+    /// The authentication user name.
     pub fn login(&self) -> &str {
         self.login.as_deref().unwrap_or(&self.user)
     }
@@ -136,85 +133,82 @@ impl Account {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, SmartDefault)]
 pub struct TrunkSpec {
-    /// SIP URIs (without user) calls are sent to, in order.
+    /// The SIP URIs (without a user part) that calls are sent to, in failover order.
     pub destinations: Vec<WeightedEntry<String>>,
     pub sources: Vec<ipnet::IpNet>,
-    /// Channels, counted over the whole cluster and both directions.
-    // Those of an E1.
+    /// The channel limit, cluster-wide and for both directions together.
+    // The capacity of an E1.
     #[default(30)]
     pub channels: u32,
-    /// Calls that may begin within any second, in both directions; 0 = no limit.
+    /// The calls-per-second limit for both directions together; 0 is unlimited.
     pub cps: u32,
-    /// Outbound calls that may begin within any second; 0 = no limit.
+    /// The outbound calls-per-second limit; 0 is unlimited.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub cps_out: u32,
     /// The network whose service addresses it uses; `None` = by route.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub network: Option<String>,
-    /// How long a destination may say nothing at all before the next one is tried, ms.
+    /// How long to wait for any response before failing over to the next destination, in ms.
     #[default(3_000)]
     pub failover_ms: u64,
     pub caller_id: CallerId,
     /// A forwarded external call presents the original caller, not our own number.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub forwards_original_caller: bool,
-    /// Interval of OPTIONS checks, s; 0 = none.
-    // With two silences in a row, a dead trunk is noticed within 15 s.
+    /// The OPTIONS ping interval, in seconds; 0 disables it.
+    // Two consecutive timeouts detect a dead trunk within 15 s.
     #[default(10)]
     pub qualify_s: u32,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub auth: TrunkAuth,
-    /// Our account there.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub account: Option<Account>,
     /// SIP URI of the next hop for all its requests (RFC 3261 §8.1.2).
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub outbound_proxy: Option<String>,
-    /// How numbers are written there.
+    /// The number format that the carrier expects.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub dial_as: DialFormat,
-    /// Callers who come over it may take the routes and reach emergency services, as extensions do.
+    /// Inbound callers may use outbound routes and call emergency services, like extensions.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub may_dial_out: bool,
-    /// Codecs offered there and accepted from there, the preferred one first; without any, all but
-    /// Opus, in the order of the other party.
+    /// The codecs offered and accepted, in order of preference. If empty, all but Opus, in the other party's order.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub codecs: Vec<Codec>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub keys: TrunkDtmfMode,
-    /// Put before each number dialled there, but for emergency numbers.
+    /// Prepended to every dialled number except emergency numbers.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub dial_prefix: String,
-    /// Whether its signalling and its sound are encrypted.
+    /// The signalling and media encryption policy.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub secure: EncryptionPolicy,
-    /// Certificates in PEM that its far end may prove itself with, its own or those of authorities;
-    /// without any, every authority that browsers know is trusted.
+    /// The trusted certificates (PEM), either the far end's own or its CAs'; `None` trusts the public web roots.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub authorities: Option<String>,
-    /// Its far end proves itself with a certificate when it connects to us, too. Without that, an address that
-    /// is in `sources` proves nothing.
+    /// The far end must also present a client certificate when it connects to us. Without one, a match in `sources`
+    /// does not authenticate it.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub shows_certificate: bool,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub limits: LimitSpec,
-    /// The user in From of calls that go out over it; `None` = see [`TrunkSpec::effective_from_user`].
+    /// The From user of outbound calls; for `None`, see [`TrunkSpec::effective_from_user`].
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub from: Option<FromUserMode>,
 }
 
 impl TrunkSpec {
-    /// The user in From of calls that go out over it.
+    /// The From user of outbound calls.
     pub fn effective_from_user(&self) -> FromUserMode {
         let usual = match self.auth {
-            // Asterisk and many carriers find the account by it.
+            // Asterisk and many carriers identify the account by the From user.
             TrunkAuth::Register => FromUserMode::Account,
             TrunkAuth::Ip | TrunkAuth::Both => FromUserMode::Caller,
         };
         self.from.unwrap_or(usual)
     }
 
-    /// The account that stands in From of calls out, in the place of the caller's number.
+    /// The account name, if it replaces the caller's number in the From header of outbound calls.
     pub fn account_in_from(&self) -> Option<&str> {
         let account = self.account.as_ref()?;
         (self.effective_from_user() == FromUserMode::Account).then_some(account.user.as_str())
@@ -225,8 +219,7 @@ impl TrunkSpec {
     }
 }
 
-/// The URI of a number at a destination, as the site writes that. What is written behind the host stays,
-/// and so does `sips:`.
+/// Builds the URI of a number at a configured destination, preserving `sips:` and everything after the host.
 pub fn uri_at(destination: &str, number: &str) -> String {
     match destination.strip_prefix("sips:") {
         Some(host) => format!("sips:{number}@{host}"),

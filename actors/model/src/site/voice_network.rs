@@ -13,7 +13,7 @@ pub struct NetworkSpec {
     /// Its service addresses; never empty.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub addresses: Vec<IpAddr>,
-    /// Hosts that use these addresses whatever the routing table says.
+    /// Hosts that use these addresses regardless of the routing table.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub peers: Vec<IpNet>,
 }

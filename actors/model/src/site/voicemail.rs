@@ -1,4 +1,4 @@
-//! Mailboxes of a site: which extensions and queues have one.
+//! Voicemail boxes of extensions and queues.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -25,9 +25,9 @@ pub struct Mailboxes {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum MailboxOwner {
-    /// An extension: its phone hears the messages.
+    /// An extension, whose phone retrieves the messages.
     Extension(Extension),
-    /// A queue: its agents call back.
+    /// A queue, whose agents call back.
     Queue(QueueName),
 }
 
@@ -52,12 +52,12 @@ impl fmt::Display for MailboxOwner {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MailboxSpec {
     pub owner: MailboxOwner,
-    /// Heard by callers, unless the owner has spoken a greeting; `None` = words of the exchange.
+    /// The greeting, unless the owner has recorded one; `None` uses the system prompt.
     pub greeting: Option<BlobId>,
-    /// Typed at other phones to hear the messages; without it only the phones of the extension can.
+    /// The PIN for retrieval from other phones; without one, only the extension's own phones have access.
     pub pin: Option<String>,
     pub language: Language,
-    /// The address that gets each message by e-mail; `None` = nobody does.
+    /// The voicemail-to-email recipient.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub email: Option<String>,
     /// Where callers go when they press 0.
@@ -98,7 +98,8 @@ impl Mailboxes {
 }
 
 impl Site {
-    /// Where 0 leads from a voicemail box. Queues and clients' extensions do not inherit the tenant's operator.
+    /// The target of the operator digit 0 in a voicemail box. Queues and clients' extensions do not inherit the
+    /// tenant's operator.
     pub fn voicemail_operator(&self, mailbox: &MailboxName) -> Option<&Target> {
         let spec = self.mailboxes.all.get(mailbox)?;
         let MailboxOwner::Extension(owner) = &spec.owner else {

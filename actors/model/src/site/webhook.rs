@@ -1,4 +1,4 @@
-//! Addresses to which the exchange sends its events.
+//! Webhook endpoints.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,15 +8,15 @@ use crate::site::PrivacyLevel;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WebhookSpec {
     pub url: String,
-    /// Types of events; one that ends in `.*` stands for a whole family.
+    /// The subscribed event types; a trailing `.*` is a wildcard.
     pub events: Vec<String>,
-    /// Only events of this client company.
+    /// Restricts delivery to this client's events.
     pub client: Option<ClientName>,
-    /// The address may lie on the machine of a node, or in a private network.
+    /// Allows a loopback or private address.
     pub inside: bool,
-    /// Certificates of the authorities that may vouch for the host, in PEM; `None` = the usual ones.
+    /// CA certificates (PEM); `None` uses the default roots.
     pub authorities: Option<String>,
-    /// How much of people outside the events tell.
+    /// The privacy level of event payloads.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub shows: PrivacyLevel,
     /// Simultaneous requests. Unless it exceeds 1, events keep their total order.

@@ -8,7 +8,7 @@ use crate::ids::{AgentId, QueueName};
 use crate::outbound::dial_result::DialResult;
 use crate::statistics::tally::Fact;
 
-/// What is counted and billed of a campaign call. It identifies nobody, and survives erasure.
+/// The reporting and billing data of a campaign call. It holds no personal data, and survives erasure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CampaignCall {
     /// The result when the call ended.

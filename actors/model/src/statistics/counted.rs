@@ -1,6 +1,5 @@
-//! Facts of a call as they were counted. They are noted on the call and stay in its record, so that
-//! every figure leads back to its calls: the facts in the records of an interval add up to its
-//! figures.
+//! Statistics events as they were counted. They are stored on the call and kept in its CDR, so that every statistic can
+//! be drilled down to its calls: the events in an interval's CDRs sum to its statistics.
 
 use std::collections::BTreeMap;
 
@@ -11,15 +10,13 @@ use super::tally::{Fact, Subject};
 use crate::ids::{AgentId, ClientName, QueueName};
 use crate::time::TimeMs;
 
-/// A fact of a call, and the figures in which it was counted.
+/// A statistics event of a call, and the subjects it was counted for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Counted")]
 pub struct CountedFact {
     pub at: TimeMs,
-    /// It counts in the figures of this queue.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub queue: Option<QueueName>,
-    /// It counts in the figures of this agent.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub agent: Option<AgentId>,
     pub fact: Fact,
@@ -30,7 +27,7 @@ impl CountedFact {
         match subject {
             Subject::Queue(queue) => self.queue.as_ref() == Some(queue),
             Subject::Agent(agent) => self.agent.as_ref() == Some(agent),
-            // These follow from the call, not from the fact.
+            // These are derived from the call, not from the event.
             Subject::Tier(_)
             | Subject::Ivr(_)
             | Subject::QueueShare(_)
@@ -44,11 +41,11 @@ impl CountedFact {
 /// One agent's outcome of a call, as statistics count it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CountedOutcome {
-    /// The outcome that holds.
+    /// The current outcome.
     pub name: String,
-    /// It counts in the figures of this agent: the one who has chosen it, or else who has talked last.
+    /// The agent credited: the one who selected it, or else the last one on the call.
     pub agent: AgentId,
-    /// It counts in the figures of this queue, the one for which the agent answered.
+    /// The queue credited: the one for which the agent answered.
     pub queue: Option<QueueName>,
     /// The client for which it counts directly, because no client's queue counts it.
     pub client: Option<ClientName>,
@@ -62,18 +59,19 @@ impl CountedOutcome {
     }
 }
 
-/// Calls of a queue or an agent that ended in the same quarter of an hour, by the outcome that holds. The other figures
-/// of the quarter have a row of their own: it is written with each fact, and would be long with these names in it.
+/// Call counts by current outcome, for one queue or agent and the 15-minute interval in which the calls ended. They are
+/// separate from the interval's other counters, whose row is rewritten for every event and would be bloated by these
+/// names.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "OutcomeTally")]
 pub struct OutcomeCounters {
-    /// The number of calls with each outcome; outcomes without any are left out.
+    /// Outcomes with a zero count are omitted.
     pub calls: BTreeMap<String, u64>,
 }
 
 impl OutcomeCounters {
-    /// Counts so many more calls with this outcome, or fewer if `change` is below 0. A call that ended before outcomes
-    /// were counted may get another one: then there is nothing to take back.
+    /// Adds `change` to an outcome's count. It saturates at 0, because a call that predates outcome counting may still
+    /// be given a different outcome.
     pub fn adjust(&mut self, name: &str, change: i64) {
         let calls = self.calls.get(name).copied().unwrap_or(0);
         match calls.saturating_add_signed(change) {
@@ -84,37 +82,37 @@ impl OutcomeCounters {
 }
 
 named_enum! {
-    /// A figure that can be asked for its calls.
-    /// In display order, and named after the API field if there is one.
+    /// A statistic that supports drill-down to its calls. In display order, and named after the API field if there is
+    /// one.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
     pub enum DrillDownStat {
-        /// Came into the queue.
+        /// Entered the queue.
         Offered = "offered",
         /// Answered by an agent.
         Answered = "answered",
-        /// Answered within the target of the queue.
+        /// Answered within the queue's target.
         AnsweredInTarget = "answered_in_target",
-        /// Answered later.
+        /// Answered after the target.
         AnsweredLate = "answered_late",
-        /// Gave up before an answer.
+        /// Abandoned before an answer.
         Abandoned = "abandoned",
-        /// Gave up so soon that it does not count against the service level.
+        /// Abandoned too soon to count against the service level.
         ShortAbandoned = "short_abandoned",
-        /// Went on elsewhere by a rule.
+        /// Routed elsewhere by an overflow rule.
         Overflowed = "overflowed",
         CallbackTaken = "callback_taken",
         NodeLost = "node_lost",
-        /// Rang at an agent who did not answer.
+        /// Offered to an agent who did not answer.
         Missed = "missed",
-        /// Passed on by an agent.
+        /// Transferred by an agent.
         Transfers = "transfers",
-        /// Judged by its caller after the talk.
+        /// Rated by the caller in a post-call survey.
         Surveys = "surveys",
-        /// Came again after an answer.
+        /// A repeat call after an answered one.
         CalledAgain = "called_again",
-        /// Came while the number was closed.
+        /// Arrived after hours.
         Closed = "closed",
-        /// Talked with an agent, and has an outcome. That is not a fact, since it may still change: see
+        /// Answered and given an outcome. This is not a statistics event, since it may still change: see
         /// [`CountedOutcome`].
         Outcomes = "outcomes",
         /// Placed by an agent.

@@ -1,8 +1,8 @@
-//! Each client's share of the statistics of a queue name that has changed owners.
+//! Per-client counters for a queue name that has changed owners.
 //!
 //! A queue's own rows count everything. Under any owner but the first, each fact is also counted in that owner's
-//! [`Subject::QueueShare`], and the first owner has the remainder. The split therefore needs no dates, rewrites no
-//! rows, and adds no writes for a queue that stays with its client.
+//! [`Subject::PerClient`], and the first owner has the remainder. The split therefore needs no dates, rewrites no rows,
+//! and adds no writes for a queue that stays with its client.
 
 use std::ops::RangeInclusive;
 
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::tally::Subject;
 use crate::ids::ClientName;
 
-/// A client with its custody, which tells apart the holders of a reused client name. `None` is no client.
+/// A client with its custody number, which distinguishes clients that reuse a name. `None` is no client.
 pub type QueueOwner = Option<(ClientName, u64)>;
 
 /// The owners of a queue name. A removed queue keeps its last one.
@@ -19,7 +19,7 @@ pub type QueueOwner = Option<(ClientName, u64)>;
 pub struct QueueOwners {
     /// The site version that first moved or removed the queue.
     pub since_version: u64,
-    /// Each change's first id and new owner. The position of an owner's first period is the number of its share.
+    /// Each change's first id and new owner. The position of an owner's first period is its owner index.
     periods: Vec<(u64, QueueOwner)>,
 }
 
@@ -34,12 +34,12 @@ impl QueueOwners {
         }
     }
 
-    /// The number of an owner's share; `None` if it never owned the queue.
+    /// The index of an owner's counters; `None` if it never owned the queue.
     pub fn share_of(&self, owner: &QueueOwner) -> Option<usize> {
         self.periods.iter().position(|period| period.1 == *owner)
     }
 
-    /// The share of the owner when `id` was minted.
+    /// The index of the owner when `id` was minted.
     pub fn share_at(&self, id: u64) -> usize {
         self.share_during(id..=id, None)
     }
@@ -48,7 +48,8 @@ impl QueueOwners {
         self.share_at(u64::MAX)
     }
 
-    /// The share for a call that spans `ids`: its client's if that owned the queue meanwhile, else the last owner's.
+    /// The owner index for a call that spans `ids`: its client's if that owned the queue meanwhile, else the last
+    /// owner's.
     pub fn share_during(&self, ids: RangeInclusive<u64>, client: Option<&ClientName>) -> usize {
         let begun = |id: u64| self.periods.partition_point(|period| period.0 <= id);
         let span = begun(*ids.start()).saturating_sub(1)..begun(*ids.end());
@@ -61,7 +62,7 @@ impl QueueOwners {
         self.periods.get(share)?.1.as_ref().map(|owner| &owner.0)
     }
 
-    /// The shares that have rows: all but the first.
+    /// The owner indexes that have rows: all but the first.
     pub fn stored_shares(&self) -> impl Iterator<Item = usize> {
         let later = self.periods.iter().enumerate().skip(1);
         later.filter_map(|(at, period)| self.share_of(&period.1).filter(|share| *share == at))
@@ -69,7 +70,7 @@ impl QueueOwners {
 }
 
 impl Subject {
-    /// The subject that stores a share of this one.
+    /// The subject that stores one owner's counters for this subject.
     #[must_use]
     pub fn share_subject(&self, share: usize) -> Self {
         Self::QueueShare(format!("{share}:{}:{}", self.kind(), self.name()))

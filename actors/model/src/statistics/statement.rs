@@ -1,13 +1,11 @@
-//! The monthly statement of a client company: the calls that ended in a month, how well callers were served,
-//! and the money.
+//! A client's monthly statement: the calls that ended in the month, the service delivered, and the charges.
 //!
-//! Digital channels come from interval statistics, everything else from CDRs.
-//! [`StatementEntry::from_cdr`] says how a statement sees a record, and
-//! [`StatementEntry::counts_toward`] which figures count it. The sums ask there, and so do the lists of calls behind a figure:
-//! they cannot differ.
+//! Digital channels come from interval statistics, everything else from CDRs. [`StatementEntry::from_cdr`] classifies a
+//! CDR, and [`StatementEntry::counts_toward`] decides which statistics count it. Totals and drill-down lists both use
+//! these, so they always agree.
 //!
-//! Each call is counted once, however many queues it was in, by what was agreed on when it ended. Money is
-//! whole units times a price in millionths of the tenant's currency. Agent hours count in thousandths.
+//! Each call counts once, however many queues it entered, under the terms in effect when it ended. A charge is whole
+//! units times a price in millionths of the tenant's currency. Agent hours count in thousandths.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,42 +30,42 @@ const MINUTE_MS: u64 = 60_000;
 const MILLIHOUR_MS: u64 = 3_600;
 
 named_enum! {
-    /// A figure of a statement that leads to its calls.
+    /// A statement statistic that supports drill-down to its calls.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum StatementFigure {
-        /// All calls that came for the client company, or were made for it.
+        /// All of the client's inbound and outbound calls.
         Calls = "calls",
-        /// Somebody of the house has talked with the caller, or with the party that was called.
+        /// An internal party was connected to the caller or callee.
         Contacts = "contacts",
-        /// Came while the hours of the number were closed.
+        /// Arrived after hours.
         Closed = "closed",
-        /// Came into a queue.
+        /// Entered a queue.
         Offered = "offered",
-        /// Answered there by an agent.
+        /// Answered from a queue by an agent.
         Answered = "answered",
-        /// Answered within the time that was agreed on.
+        /// Answered within the SLA threshold.
         AnsweredInTarget = "answered_in_target",
-        /// Answered later.
+        /// Answered after the SLA threshold.
         AnsweredLate = "answered_late",
-        /// Gave up before an answer.
+        /// Abandoned before an answer.
         Abandoned = "abandoned",
-        /// Gave up within the time that was agreed on.
+        /// Abandoned within the SLA threshold.
         AbandonedInTarget = "abandoned_in_target",
-        /// Gave up so soon that it may not count against the service level.
+        /// A short abandon, which may be excluded from the service level.
         ShortAbandoned = "short_abandoned",
-        /// Went on elsewhere by a rule of the queue.
+        /// Routed elsewhere by an overflow rule.
         Overflowed = "overflowed",
         CallbackTaken = "callback_taken",
         NodeLost = "node_lost",
-        /// Came again after an answer that did not help.
+        /// A repeat call after an answered one.
         CalledAgain = "called_again",
-        /// Judged by its caller after the talk.
+        /// Rated by the caller in a post-call survey.
         Surveys = "surveys",
-        /// Judged as good.
+        /// Rated as satisfactory.
         Satisfied = "satisfied",
         /// A contact for which no outcome was chosen.
         WithoutOutcome = "without_outcome",
-        /// Was also in a queue of another client company, or of none. The client's own token does not see it.
+        /// Also entered a queue of another client, or of no client. It is hidden from the client's own token.
         Shared = "shared",
         /// Dialled by a campaign.
         Dialled = "dialled",
@@ -77,15 +75,15 @@ named_enum! {
     }
 }
 
-/// The agreement with a client company, and the prices of calls outside, as they hold from a time on.
+/// A client's contract and the outbound rates, effective from a given time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BillingTerms {
     pub from: TimeMs,
     /// The site version that introduced them.
     pub version: u64,
-    /// The client company, as the site has it then.
+    /// The client's configuration at that time.
     pub client: ClientSpec,
-    /// The rest of the site, as far as prices need it.
+    /// The parts of the site that rating needs.
     house: Site,
     /// The queues of other clients.
     foreign_queues: BTreeSet<QueueName>,
@@ -94,7 +92,6 @@ pub struct BillingTerms {
 }
 
 impl BillingTerms {
-    /// The terms of a site that is in force from a time on.
     pub fn new(from: TimeMs, client: ClientSpec, (numbering, tariff): (Numbering, Tariff)) -> Self {
         let house = Site { numbering, tariff, ..Site::default() };
         Self { from, version: 0, client, house, foreign_queues: BTreeSet::new(), foreign_outcomes: BTreeSet::new() }
@@ -130,7 +127,7 @@ impl BillingTerms {
         self.client.queues.contains(queue) || row.former_queues.contains(queue)
     }
 
-    /// The terms that hold for a call that has ended then: the last that had come, or else the first.
+    /// The terms for a call that ended at this time: the latest in effect, or else the earliest.
     pub fn effective_at(all: &[Self], ended_at: TimeMs) -> Option<&Self> {
         let come = all.iter().rev().find(|one| one.from <= ended_at);
         come.or(all.first())
@@ -180,7 +177,7 @@ impl BillingTerms {
         Some(Charge { per, price, units: begun_minutes(ms) })
     }
 
-    /// The price of a minute to this number, as it was dialled beyond a trunk; 0 if no rate says it.
+    /// The per-minute rate for a number as sent to a trunk; 0 if no rate matches.
     fn outside(&self, number: &str) -> u64 {
         let number = self.house.normalize_number(number);
         self.house.tariff.price(&number).unwrap_or(0)
@@ -192,12 +189,12 @@ fn is_campaign_machine(row: &CdrRow) -> bool {
     row.campaign_call.is_some() && row.is_marked_machine()
 }
 
-/// Minutes that have begun within such a time. There is one as soon as somebody has answered.
+/// Rounds a duration up to whole minutes; an answered call counts at least one.
 fn begun_minutes(ms: u64) -> u64 {
     ms.div_ceil(MINUTE_MS).max(1)
 }
 
-/// How a caller has left the queues. The first answer stands, whatever followed.
+/// How a caller left the queues. The first answer is final.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Left {
     Answered,
@@ -207,12 +204,12 @@ enum Left {
     NodeLost,
 }
 
-/// A call as a statement sees it.
+/// A call as classified for a statement.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StatementEntry {
     /// `None` for a call that was in no queue.
     left: Option<Left>,
-    /// The wait in queues until the caller was answered or left, ms.
+    /// The total queue wait until the caller was answered or left, in ms.
     waited_ms: u64,
     in_target: bool,
     has_talked: bool,
@@ -229,7 +226,7 @@ pub struct StatementEntry {
 }
 
 impl StatementEntry {
-    /// A record by the terms that hold for it.
+    /// Classifies a CDR under the terms in effect for it.
     pub fn from_cdr(row: &CdrRow, terms: &BillingTerms) -> Self {
         let mut talks = row.transferred_talks();
         let mut entry = Self {
@@ -251,7 +248,7 @@ impl StatementEntry {
         entry
     }
 
-    /// Takes in a fact of the call. `entered` says since when the caller waits.
+    /// Applies one event of the call. `wait_start` tracks when the current wait began.
     fn note(&mut self, one: &CountedFact, entered: &mut Option<TimeMs>) {
         let since_ms = entered.map_or(0, |entered| one.at.since(entered));
         let (left, waited_ms) = match one.fact {
@@ -260,7 +257,7 @@ impl StatementEntry {
                 self.left.get_or_insert(Left::Overflowed);
                 return;
             }
-            // An agent has taken the caller over from a colleague, who had answered.
+            // A transfer from another agent, whose answer has already been counted.
             Fact::Answered { .. } if one.queue.is_none() => return,
             Fact::Answered { wait_ms, .. } => (Left::Answered, wait_ms),
             Fact::Abandoned { short, .. } => (Left::Abandoned { short }, since_ms),
@@ -330,17 +327,17 @@ impl StatementEntry {
     }
 }
 
-/// Some units at one price.
+/// A line item: a number of units at one price.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Charge {
     pub per: PricedUnit,
-    /// The price of one, in millionths of the tenant's currency.
+    /// The unit price, in millionths of the tenant's currency.
     pub price: u64,
     pub units: u64,
 }
 
 impl Charge {
-    /// The money, in millionths.
+    /// The amount, in millionths.
     pub fn sum(&self) -> u64 {
         let scale = if self.per == PricedUnit::AgentHour { 1_000 } else { 1 };
         u64::try_from(u128::from(self.price) * u128::from(self.units) / scale).unwrap_or(u64::MAX)
@@ -356,23 +353,23 @@ pub struct InboundWork {
     pub handling_ms: u64,
 }
 
-/// The sums of a month.
+/// The totals of a month.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Statement {
-    /// The number of calls of each figure, by the name of the [`StatementFigure`].
+    /// Call counts by [`StatementStat`] name.
     pub calls: BTreeMap<String, u64>,
-    /// Contacts by the outcome that holds.
+    /// Contacts by final outcome.
     pub outcomes: BTreeMap<String, u64>,
-    /// Waits of answered callers, ms.
+    /// The total wait of answered callers, in ms.
     pub waited_ms: u64,
-    /// Talk of all calls, hold included, ms.
+    /// The total talk time, including hold, in ms.
     pub talk_ms: u64,
-    /// Wrap-up behind them, ms.
+    /// The total wrap-up time, in ms.
     pub wrap_ms: u64,
-    /// The money, by unit and price.
+    /// The line items, by unit and price.
     pub charges: Vec<Charge>,
-    /// The service level that was agreed on last.
+    /// The most recent SLA.
     pub agreed: SlaSpec,
     pub currency: String,
     /// The work in the client's queues; `None` in a statement of feature level 1.
@@ -391,7 +388,7 @@ impl Statement {
         self.calls.get(figure.as_str()).copied().unwrap_or(0)
     }
 
-    /// The counts in the form in which the service level and the other shares are worked out for figures.
+    /// The counts as queue statistics, to derive the service level and other ratios.
     pub fn counters(&self) -> StatsCounters {
         StatsCounters {
             entered: self.count(StatementFigure::Offered),
@@ -408,7 +405,7 @@ impl Statement {
         }
     }
 
-    /// Service level by the formula that was agreed on, in thousandths; `None` without callers.
+    /// The service level by the SLA's formula, in permille; `None` without callers.
     pub fn service_level(&self) -> Option<u64> {
         let tally = self.counters();
         tally.service_level(self.agreed.sl_formula, tally.entered)
@@ -423,7 +420,7 @@ impl Statement {
         all.checked_div(self.count(StatementFigure::Contacts))
     }
 
-    /// The money that the client company pays, or that the calls cost the house, in millionths.
+    /// The total billed to the client or, with `is_cost`, the tenant's cost, in millionths.
     pub fn total(&self, is_cost: bool) -> u64 {
         let charges = self.charges.iter();
         let meant = charges.filter(|charge| charge.per.is_cost() == is_cost);
@@ -435,23 +432,23 @@ impl Statement {
 pub struct StatementBuilder {
     counts: [u64; StatementFigure::ALL.len()],
     outcomes: BTreeMap<String, u64>,
-    /// Waits of answered callers, talk and wrap-up, ms.
+    /// The total wait of answered callers, in ms.
     waited_ms: u64,
     talk_ms: u64,
     wrap_ms: u64,
-    /// Units by what they are and what one costs.
+    /// Quantities by unit and unit price.
     charges: BTreeMap<(PricedUnit, u64), u64>,
-    /// Time of agents, ms, by the price of a minute.
+    /// Agent time in ms, by cost per minute.
     agents_ms: BTreeMap<u64, u64>,
     /// Billable agent time, ms, by the price of an hour.
     billable_ms: BTreeMap<u64, u64>,
-    /// The facts of the client's queues.
+    /// The counters of the client's queues.
     inbound: StatsCounters,
     channels: BTreeMap<Medium, StatsCounters>,
 }
 
 impl StatementBuilder {
-    /// Takes in a record of the client company, by the terms that hold for it.
+    /// Adds one of the client's CDRs, under the terms in effect for it.
     pub fn add(&mut self, row: &CdrRow, terms: &BillingTerms) {
         let entry = StatementEntry::from_cdr(row, terms);
         for (figure, count) in StatementFigure::ALL.into_iter().zip(&mut self.counts) {
@@ -527,18 +524,18 @@ impl StatementBuilder {
                 PricedUnit::Call => 1,
                 PricedUnit::Minute => begun_minutes(row.talk_ms),
                 PricedUnit::Outcome(name) => outcomes.iter().map(|one| u64::from(one.name == *name)).sum(),
-                // It is charged once, at the end.
+                // Charged once, in `finish`.
                 PricedUnit::Month => 0,
                 PricedUnit::Conversation(_) | PricedUnit::SmsPart => 0,
                 // These need no contact.
                 PricedUnit::Dial | PricedUnit::AgentlessMinute | PricedUnit::Survey | PricedUnit::AgentHour => 0,
-                // These are costs, and no price of a client company.
+                // Internal costs, which are never billed to a client.
                 PricedUnit::AgentMinute
                 | PricedUnit::TrunkMinute
                 | PricedUnit::InboundMinute
                 | PricedUnit::TrunkRental(_) => 0,
             };
-            // A price of the past for which nothing was done has no line.
+            // An unused superseded price gets no line item.
             if units > 0 {
                 self.charge(&price.per, price.amount, units);
             }
@@ -547,7 +544,7 @@ impl StatementBuilder {
 
     /// The carrier's per-minute charges.
     fn add_outside(&mut self, row: &CdrRow, terms: &BillingTerms) {
-        // A party that has talked on in another call is paid for there.
+        // A party that continued in another call is charged there.
         let legs = row.legs.iter().filter(|_| row.joined.is_none());
         for charge in legs.filter_map(|leg| terms.trunk_charge(row, leg)) {
             self.charge(&charge.per, charge.price, charge.units);
@@ -559,7 +556,8 @@ impl StatementBuilder {
         *sum = sum.saturating_add(units);
     }
 
-    /// The statement, with the terms that hold at the end of the month, or now. They say what a month costs.
+    /// Builds the statement. `last` is the terms at the end of the month, or the current ones, and sets the monthly
+    /// fees.
     pub fn finish(mut self, last: &BillingTerms) -> Statement {
         for price in &last.client.prices {
             let months = u64::from(price.per == PricedUnit::Month);
@@ -594,12 +592,12 @@ impl StatementBuilder {
     }
 }
 
-/// A statement as its client company got it.
+/// A statement as issued to its client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StatementRow {
     pub tenant: TenantId,
     pub client: ClientName,
-    /// The beginning of the month.
+    /// The start of the month.
     pub from: TimeMs,
     pub made_at: TimeMs,
     pub node: NodeId,

@@ -1,9 +1,8 @@
-//! Figures: what became of callers and how long everything took, per queue and agent.
+//! Call statistics per queue and agent.
 //!
-//! One [`StatsCounters`] holds everything that is counted, in integers. Facts are noted in it by
-//! [`StatsCounters::record`] and nowhere else, at once in the live tally and in that of the quarter
-//! of an hour in which the fact happened, so that history and live figures agree to the
-//! digit. Tallies add up: a team, a tenant, an hour, a month are sums.
+//! [`StatsCounters`] holds every counter as an integer. Events are counted only through [`StatsCounters::record`],
+//! simultaneously in the live counters and in those of the event's 15-minute interval, so historical and live
+//! statistics agree exactly. Counters are additive: a team, tenant, hour or month is a sum.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -17,29 +16,29 @@ use crate::ids::{AgentId, ClientName, QueueName, TenantId};
 use crate::keys::{append, terminated, trailing_u64};
 use crate::time::TimeMs;
 
-/// Length of an interval, ms. Every time zone in use is a whole number of quarters from
-/// UTC, so that hours, days and months of any of them are sums of quarters.
+/// The interval length, in ms. Every time zone in use is offset from UTC by a multiple of 15 minutes, so local hours,
+/// days and months are sums of intervals.
 pub const QUARTER_MS: u64 = 900_000;
 
-/// Shortest wait told apart from none by [`wait_bucket_bound_ms`], ms.
+/// The upper bound of the first wait bucket, in ms; see [`wait_bucket_bound_ms`].
 const FIRST_BOUND_MS: u64 = 100;
-/// Thousandths of a bound within its octave.
+/// The bucket bounds within one doubling, in permille.
 const STEPS: [u64; 4] = [1_000, 1_189, 1_414, 1_682];
-/// Classes of waits; the last one holds everything above 93 minutes.
+/// The number of wait histogram buckets; the last holds everything above 93 minutes.
 pub const WAIT_CLASSES: u8 = 64;
 
-/// Beginning of the quarter of an hour `at` lies in.
+/// The start of the 15-minute interval that contains `at`.
 pub fn quarter_of(at: TimeMs) -> TimeMs {
     TimeMs(at.0 - at.0 % QUARTER_MS)
 }
 
-/// Longest wait of a class, ms: four classes for each doubling. The last class has none.
+/// The upper bound of a bucket in ms, with four buckets per doubling. The last bucket is unbounded.
 pub fn wait_bucket_bound_ms(class: u8) -> Option<u64> {
     let step = STEPS.get(usize::from(class % 4)).copied().unwrap_or(1_000);
     (class < WAIT_CLASSES - 1).then(|| ((FIRST_BOUND_MS * step) << (class / 4)) / 1_000)
 }
 
-/// The class of a wait.
+/// The histogram bucket of a wait.
 pub fn wait_bucket(wait_ms: u64) -> u8 {
     (0..WAIT_CLASSES - 1)
         .find(|class| wait_bucket_bound_ms(*class).is_some_and(|bound| wait_ms <= bound))
@@ -50,15 +49,14 @@ named_enum! {
     /// How the service level is computed. T is the queue's target.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum Formula {
-        /// Answered within T, of those answered.
+        /// Answered within T / answered.
         A = "SL-A",
-        /// Answered or abandoned within T, of those answered or abandoned.
+        /// Answered or abandoned within T / answered or abandoned.
         B = "SL-B",
-        /// Answered within T, of those offered without short abandons and without those who still
-        /// wait and have not waited longer than T.
+        /// Answered within T / offered, excluding short abandons and callers who are still waiting within T.
         #[default]
         C = "SL-C",
-        /// Answered within T, of all offered but those who still wait and have not waited longer than T.
+        /// Answered within T / offered, excluding callers who are still waiting within T.
         D = "SL-D",
     }
 }
@@ -68,7 +66,7 @@ named_enum! {
 pub enum Subject {
     Queue(QueueName),
     Agent(AgentId),
-    /// A tier of customers with a goal of its own.
+    /// A customer tier with its own answer-time target.
     Tier(String),
     /// The IVR menu or flow that a call reached first, such as `menu:main`.
     Ivr(String),
@@ -76,7 +74,7 @@ pub enum Subject {
     Client(ClientName),
     ChannelQueue(Medium, QueueName),
     ChannelAgent(Medium, AgentId),
-    /// One owner's [share](super::shares) of a queue or of its channel.
+    /// The [per-client counters](super::per_client) of a queue or of its channel.
     QueueShare(String),
 }
 
@@ -141,24 +139,23 @@ pub enum Fact {
     Abandoned {
         /// Within the queue's target.
         in_target: bool,
-        /// So soon that it does not count against the service level.
+        /// A short abandon, which does not count against the service level.
         short: bool,
     },
-    /// The caller left for another destination by rule.
+    /// An overflow rule routed the caller elsewhere.
     Overflowed,
     /// The caller left with a callback.
     CallbackTaken,
-    /// The caller was lost while waiting because a node died.
+    /// A node failure dropped the waiting caller.
     NodeLost,
     Offered,
-    /// An offer was not taken.
+    /// An offer was not answered.
     Missed,
-    /// An agent has passed a caller on, and somebody has answered there or a queue has taken the
-    /// caller.
+    /// An agent's transfer was answered or accepted by a queue.
     Transferred,
-    /// A call that had been answered is over.
+    /// An answered call has ended.
     Talked {
-        /// Talk without hold.
+        /// Talk time, excluding hold.
         talk_ms: u64,
         hold_ms: u64,
     },
@@ -166,31 +163,29 @@ pub enum Fact {
     Advert,
     /// An agent answered a caller whose wait had been estimated.
     Expected {
-        /// The true wait.
+        /// The actual wait.
         waited_ms: u64,
-        /// How far off the estimate was.
+        /// The error of the estimate.
         off_ms: u64,
     },
-    /// A caller has said after the talk how it was.
+    /// The caller completed a post-call survey.
     Surveyed {
-        /// The caller was satisfied.
         satisfied: bool,
     },
-    /// A caller whom an agent of the queue had answered has come to it again within
-    /// [`limits::RESOLVED_MS`](crate::limits::RESOLVED_MS).
+    /// A previously answered caller re-entered the queue within [`limits::RESOLVED_MS`](crate::limits::RESOLVED_MS).
     CalledAgain,
-    /// A caller came while the hours of the dialled number were closed. It belongs to no queue or agent.
+    /// A call arrived after hours. It belongs to no queue or agent.
     Closed,
-    /// An agent's phone rang for so long.
+    /// An agent's ring time, in ms.
     Rang(u64),
-    /// An agent was in wrap-up for so long.
+    /// An agent's wrap-up time, in ms.
     Wrapped(u64),
-    /// An agent was signed in for so long.
+    /// A period during which an agent was logged in.
     Staffed {
         ms: u64,
-        /// Paused, unproductively, all the while.
+        /// In an unproductive pause throughout.
         paused: bool,
-        /// At a call or in wrap-up all the while.
+        /// On a call or in wrap-up throughout.
         busy: bool,
     },
     Outbound {
@@ -207,7 +202,7 @@ pub enum Fact {
     },
 }
 
-/// Everything counted of one subject over some time.
+/// The counters of one subject over a period.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Tally")]
 pub struct StatsCounters {
@@ -220,53 +215,53 @@ pub struct StatsCounters {
     pub abandoned: u64,
     /// Of these, within the queue's target.
     pub abandoned_in_target: u64,
-    /// Of these, so soon that they do not count against the service level.
+    /// Of these, short abandons, which do not count against the service level.
     pub short_abandoned: u64,
-    /// Left for another destination by rule.
+    /// Routed elsewhere by an overflow rule.
     pub overflowed: u64,
     pub callback_taken: u64,
-    /// Lost while waiting because a node died.
+    /// Dropped by a node failure while waiting.
     pub node_lost: u64,
     pub offers: u64,
-    /// Of these, not taken.
+    /// Of these, not answered.
     pub missed: u64,
-    /// Callers whom agents have passed on successfully.
+    /// Successful transfers by agents.
     pub transfers: u64,
     /// Sum of the waits of answered calls, ms.
     pub answered_wait_ms: u64,
     /// Longest wait of an answered call, ms.
     pub wait_max_ms: u64,
-    /// Answered calls by class of their wait; classes without any are left out.
+    /// The wait histogram of answered calls; empty buckets are omitted.
     pub waits: BTreeMap<u8, u64>,
-    /// Sum of talk without hold of calls that are over, ms.
+    /// The talk time of ended calls, excluding hold, in ms.
     pub talk_ms: u64,
-    /// Sum of hold of calls that are over, ms.
+    /// The hold time of ended calls, in ms.
     pub hold_ms: u64,
-    /// Sum of wrap-ups that are over, ms.
+    /// The time of completed wrap-ups, in ms.
     pub wrap_ms: u64,
-    /// Sum of the ringing of offers that are over, ms.
+    /// The ring time of ended offers, in ms.
     pub ring_ms: u64,
     /// Adverts played on request.
     pub adverts: u64,
     /// Answered callers whose wait had been estimated.
     pub foretold: u64,
-    /// Sum of their true waits, ms.
+    /// The sum of their actual waits, in ms.
     pub foretold_wait_ms: u64,
-    /// Sum of how far off the estimates were, ms.
+    /// The sum of the estimation errors, in ms.
     pub foretold_off_ms: u64,
-    /// Agent signed in, ms.
+    /// Logged-in time, in ms.
     pub staffed_ms: u64,
     /// Of this, paused unproductively, ms.
     pub paused_ms: u64,
     /// Of this, ringing, talking, holding or in wrap-up, ms.
     pub busy_ms: u64,
-    /// Callers who have said after the talk how it was.
+    /// Completed post-call surveys.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub surveys: u64,
     /// Of these, satisfied.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub satisfied: u64,
-    /// Answered callers who have come to the same queue again.
+    /// Answered callers who called the same queue again.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub called_again: u64,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -357,7 +352,7 @@ impl StatsCounters {
                 self.satisfied += u64::from(satisfied);
             }
             Fact::CalledAgain => self.called_again += 1,
-            // Figures of queues and agents have no place for it.
+            // Not a queue or agent statistic.
             Fact::Closed => {}
             Fact::Rang(ms) => self.ring_ms = self.ring_ms.saturating_add(ms),
             Fact::Wrapped(ms) => self.wrap_ms = self.wrap_ms.saturating_add(ms),
@@ -381,7 +376,7 @@ impl StatsCounters {
         }
     }
 
-    /// Removes counts that it includes. If the longest wait was among them, the histogram gives the new one.
+    /// Subtracts counts that it includes. If the longest wait was among them, the new maximum comes from the histogram.
     pub fn subtract(&mut self, other: &Self) {
         self.combine_counters(other, u64::saturating_sub);
         let reduce = |own: &mut u64, by: Option<&u64>| {
@@ -419,8 +414,8 @@ impl StatsCounters {
         *sum = sum.saturating_add(ms);
     }
 
-    /// The part of an agent's tally that no queue counts. Added to the tallies of the queues, it
-    /// completes the figures of a tenant without counting a call twice.
+    /// The part of an agent's counters that no queue counts. Adding it to the queue counters gives the tenant's totals
+    /// without double counting.
     pub fn outside_queues(&self) -> Self {
         Self {
             outbound: self.outbound,
@@ -435,14 +430,13 @@ impl StatsCounters {
         }
     }
 
-    /// Callers who entered and left in one of the counted ways.
+    /// Callers who have left the queue, for any reason.
     pub fn departures(&self) -> u64 {
         self.answered + self.abandoned + self.overflowed + self.callback_taken + self.node_lost
     }
 
-    /// The service level in thousandths; `None` without calls. `offered` also counts callers who
-    /// still wait, unless they can still be answered within the target. An interval may answer
-    /// callers who entered in an earlier one, so the level is limited to 1,000.
+    /// The service level in permille; `None` without calls. `offered` includes waiting callers who are already past the
+    /// target. An interval may answer callers who entered in an earlier one, so the result is capped at 1,000.
     pub fn service_level(&self, formula: Formula, offered: u64) -> Option<u64> {
         let (part, whole) = self.service_level_fraction(formula, offered);
         permille(part, whole)
@@ -463,8 +457,7 @@ impl StatsCounters {
         self.answered_wait_ms.checked_div(self.answered)
     }
 
-    /// The wait that nine of ten answered calls did not exceed, ms: the bound of its class, never
-    /// more than the longest wait.
+    /// The 90th percentile wait of answered calls, in ms: its bucket's bound, capped at the longest wait.
     pub fn wait_p90_ms(&self) -> Option<u64> {
         let all: u64 = self.waits.values().sum();
         let wanted = all.saturating_mul(9).div_ceil(10);
@@ -479,7 +472,7 @@ impl StatsCounters {
         None
     }
 
-    /// Mean handling time (AHT) of answered calls, ms: talk, hold and wrap-up.
+    /// The average handling time (AHT) of answered calls: talk, hold and wrap-up.
     pub fn mean_handling_ms(&self) -> Option<u64> {
         self.handling_ms().checked_div(self.answered)
     }
@@ -489,37 +482,36 @@ impl StatsCounters {
         self.talk_ms.saturating_add(self.hold_ms).saturating_add(self.wrap_ms)
     }
 
-    /// Thousandths of the time signed in and not paused that went to calls.
+    /// Busy time as a proportion of unpaused logged-in time, in permille.
     pub fn occupancy(&self) -> Option<u64> {
         permille(self.busy_ms, self.staffed_ms.saturating_sub(self.paused_ms))
     }
 
-    /// Thousandths of the answered callers who have not come to the same queue again (first-call
-    /// resolution). An interval may count somebody who was answered in an earlier one.
+    /// First-call resolution in permille: answered callers who did not call the same queue again. An interval may count
+    /// a repeat of a call answered in an earlier one.
     pub fn resolved_share(&self) -> Option<u64> {
         permille(self.answered.saturating_sub(self.called_again), self.answered)
     }
 
-    /// Thousandths of the callers asked about the talk who were satisfied.
+    /// Satisfied callers as a proportion of those surveyed (CSAT), in permille.
     pub fn satisfied_share(&self) -> Option<u64> {
         permille(self.satisfied, self.surveys)
     }
 
-    /// Thousandths of the offers that were missed.
+    /// Missed offers as a proportion of all offers, in permille.
     pub fn missed_share(&self) -> Option<u64> {
         permille(self.missed, self.offers)
     }
 }
 
-/// Thousandths of `part` in `whole`, rounded to the nearest, at most 1,000; `None` when `whole` is
-/// zero.
+/// `part / whole` in permille, rounded to nearest and capped at 1,000; `None` if `whole` is zero.
 pub fn permille(part: u64, whole: u64) -> Option<u64> {
     let doubled = part.saturating_mul(2_000).saturating_add(whole);
     let share = doubled.checked_div(whole.saturating_mul(2))?;
     Some(share.min(1_000))
 }
 
-/// Live figures of a subject, as stored.
+/// The stored live statistics of a subject.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "FigureRow")]
 pub struct StatsRow {
@@ -527,9 +519,10 @@ pub struct StatsRow {
     pub subject: Subject,
     /// Everything counted since the cluster was created.
     pub tally: StatsCounters,
-    /// How fast the queue moves; `None` for agents.
+    /// The queue's wait estimator; `None` for agents.
     pub pace: Option<WaitEstimator>,
-    /// What was subtracted from `tally` as spam or duplicate. Metrics add it back, since a counter must not fall.
+    /// Counts subtracted from `counters` as spam or duplicates. Metrics add them back, since a counter must be
+    /// monotonic.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub retracted: Option<Box<StatsCounters>>,
     /// A queue's totals at the last reset of its AMI counters.
@@ -542,12 +535,12 @@ pub struct StatsRow {
 pub struct QueueTotals {
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub answered: u64,
-    /// Those within the service level target.
+    /// Of these, within the service level target.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub answered_in_target: u64,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub abandoned: u64,
-    /// Those within the service level target.
+    /// Of these, within the service level target.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub abandoned_in_target: u64,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
@@ -559,7 +552,7 @@ pub struct QueueTotals {
 }
 
 impl QueueTotals {
-    /// What was counted after `start`.
+    /// The counts accumulated since `start`.
     pub fn between(start: &Self, end: &StatsCounters) -> Self {
         Self {
             answered: end.answered.saturating_sub(start.answered),
@@ -583,7 +576,7 @@ pub fn stats_key(tenant: &TenantId, subject: &Subject) -> Vec<u8> {
     terminated(&[tenant.as_str(), subject.kind(), subject.name()])
 }
 
-/// Key of a subject's tally of the quarter that begins at `quarter`.
+/// The key of a subject's counters for one 15-minute interval, identified by its start time.
 pub fn interval_key(tenant: &TenantId, subject: &Subject, quarter: TimeMs) -> Vec<u8> {
     append(stats_key(tenant, subject), quarter.0.to_be_bytes())
 }

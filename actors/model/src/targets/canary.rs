@@ -57,7 +57,7 @@ impl CanaryRow {
         if is_candidate { &mut self.candidate } else { &mut self.baseline }
     }
 
-    /// The mark of a call that was drawn for one version. After a rollback, every call gets the baseline.
+    /// The tag of a call that was assigned to one version. After a rollback, every call gets the baseline.
     pub fn mark(&self, spec: &CanarySpec, is_drawn: bool) -> CanaryMark {
         let is_candidate = is_drawn && self.rollback.is_none();
         let script = if is_candidate { &spec.candidate } else { &spec.baseline };
@@ -91,7 +91,7 @@ pub struct Cohort {
 }
 
 impl Cohort {
-    /// The finished calls by which a target is judged.
+    /// The finished calls on which a target is evaluated.
     pub fn sample(&self, target: &str) -> Sample {
         self.samples.get(target).map_or_else(Sample::default, |(full, current)| full.plus(*current))
     }
@@ -115,7 +115,7 @@ pub struct CanaryRollback {
     pub is_mail_due: bool,
 }
 
-/// The version that a canary gave a call.
+/// The version that a canary assigned to a call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CanaryMark {
     pub name: String,
@@ -128,7 +128,7 @@ pub struct CanaryMark {
     pub missed: BTreeSet<String>,
 }
 
-/// What happens if the next IVR steps reach a canary's baseline.
+/// The version to use if the next IVR steps reach a canary's baseline.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CanaryChoice {
     pub baseline: Script,

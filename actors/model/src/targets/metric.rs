@@ -6,17 +6,17 @@ use strowger_types::named_enum;
 use crate::statistics::tally::{Fact, Formula, StatsCounters, permille};
 
 named_enum! {
-    /// What a target measures.
+    /// The metric that a target measures.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     pub enum Metric {
         /// By each queue's own formula and threshold.
         #[default]
         ServiceLevel = "service_level",
-        /// Abandoned calls of those offered.
+        /// Abandoned calls as a proportion of offered calls.
         Abandonment = "abandonment",
         /// First-call resolution.
         Fcr = "fcr",
-        /// Satisfied callers of those surveyed.
+        /// Satisfied callers as a proportion of those surveyed.
         Csat = "csat",
         /// The mean score of reviews.
         Quality = "quality",
@@ -29,7 +29,7 @@ impl Metric {
         self == Self::Abandonment
     }
 
-    /// The sample in a queue's tally, with `offered` calls. Reviews are in no tally.
+    /// The sample from a queue's counters, with `offered` calls. Quality reviews are counted elsewhere.
     pub fn sample(self, tally: &StatsCounters, formula: Formula, offered: u64) -> Sample {
         let (misses, size) = match self {
             Self::ServiceLevel => {
@@ -44,7 +44,7 @@ impl Metric {
         Sample { misses, size }
     }
 
-    /// What one fact adds to a sample. A caller counts on leaving the queue.
+    /// One event's contribution to a sample. A caller is counted on leaving the queue.
     pub fn sample_of_fact(self, fact: Fact, formula: Formula) -> Sample {
         let mut tally = StatsCounters::default();
         tally.record(fact);
@@ -60,7 +60,7 @@ impl Metric {
 /// Calls or surveys that a metric is computed from.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sample {
-    /// Those that count against the target.
+    /// The items that count against the target.
     pub misses: u64,
     /// The denominator.
     pub size: u64,
@@ -98,7 +98,7 @@ pub enum Driver {
 impl Driver {
     pub const ALL: [Self; 6] = [Self::Offered, Self::Asa, Self::Aht, Self::Missed, Self::Transfers, Self::Overflowed];
 
-    /// The word in the site file.
+    /// The value in the site file.
     pub fn as_str(self) -> &'static str {
         self.field().trim_end_matches("_ms")
     }

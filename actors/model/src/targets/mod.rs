@@ -42,7 +42,7 @@ pub struct Goal {
     /// The length of the rolling window of each daily check.
     #[default(1)]
     pub days: u32,
-    /// Smaller samples are not judged.
+    /// Smaller samples are not evaluated.
     #[default(20)]
     pub min_sample: u64,
 }
@@ -53,13 +53,13 @@ impl Goal {
         self.queues.is_empty() || queue.is_some_and(|queue| self.queues.contains(queue))
     }
 
-    /// `None` if the sample is too small to tell.
+    /// `None` if the sample is too small.
     pub fn is_met(&self, measured: Measurement) -> Option<bool> {
         let value = measured.permille.filter(|_| measured.sample >= self.min_sample)?;
         Some(if self.metric.has_ceiling() { value <= self.permille } else { value >= self.permille })
     }
 
-    /// What a fact of a call adds to the sample.
+    /// An event's contribution to the sample.
     pub fn sample_of(&self, site: &Site, counted: &CountedFact) -> Sample {
         match counted.queue.as_ref().filter(|queue| self.covers(Some(queue))) {
             Some(queue) => self.metric.sample_of_fact(counted.fact, site.sl_formula(queue)),
@@ -67,7 +67,7 @@ impl Goal {
         }
     }
 
-    /// A result in words: `CSAT 71.4% over 21 surveys, goal at least 90%`.
+    /// Formats a result, such as `CSAT 71.4% over 21 surveys, goal at least 90%`.
     pub fn describe(&self, measured: Measurement) -> String {
         let (name, unit) = match self.metric {
             Metric::ServiceLevel => ("service level", "call"),
@@ -90,7 +90,7 @@ impl Site {
     }
 }
 
-/// A percentage as the site file has it: `80` or `2.5`.
+/// Formats a percentage as in the site file: `80` or `2.5`.
 pub fn percent_text(permille: u64) -> String {
     match permille % 10 {
         0 => (permille / 10).to_string(),

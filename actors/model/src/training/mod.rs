@@ -63,7 +63,7 @@ impl TrainingRow {
 }
 
 impl CallRow {
-    /// True for a training call, which no production figure may count.
+    /// True for a training call, which must be excluded from production statistics.
     pub fn is_training(&self) -> bool {
         self.training.is_some()
     }

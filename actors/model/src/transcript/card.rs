@@ -1,6 +1,7 @@
 //! Masks payment card data in transcripts: the number, the expiry date and the security code.
 //!
-//! The last two look like any date or number, so they are found by the words that announce them. In doubt, they are masked.
+//! The last two look like any date or number, so they are detected by nearby cue phrases. When in doubt, they are
+//! masked.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -21,7 +22,7 @@ const EXPIRY: &str = "expiry,expiration,expire,expires,expired,expiring,exp,vali
 /// Other things that expire.
 const NOT_A_CARD: &str = "contract,warranty,guarantee,subscription,membership,policy,plan,offer,quote,trial,voucher,\
     coupon,passport,licence,license,lease,合 同,合 约,保 修,保 单,套 餐,会 员,优 惠,券,护 照,证";
-/// A number shortly after one of these is no answer about the card.
+/// A number shortly after one of these is not card data.
 const OTHER_TOPICS: &str = "order,delivery,appointment,invoice,total,born,birth,订 单,送 货,预 约,生 日";
 
 const MONTHS: &str = "january february march april june july august september october november december \

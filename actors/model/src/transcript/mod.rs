@@ -23,7 +23,7 @@ named_enum! {
     }
 }
 
-/// What one speaker said between two pauses.
+/// One speaker's speech between two pauses.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Utterance {
     pub speaker: Speaker,
@@ -36,7 +36,7 @@ pub struct Utterance {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TranscriptRow {
     pub recording: RecordingId,
-    /// The endpoint in whose queue it waits.
+    /// The transcription endpoint for which it is queued.
     pub pending_at: Option<String>,
     /// Why the last job failed.
     pub error: Option<String>,

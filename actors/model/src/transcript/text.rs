@@ -77,14 +77,14 @@ impl Phrase {
 /// A transcript, prepared for matching. A phrase may span a pause, but not two speakers.
 #[derive(Debug)]
 pub struct TranscriptTokens<'u> {
-    /// Each token stands between two spaces.
+    /// The normalised tokens, each delimited by spaces.
     text: String,
     /// Each utterance, with its end in the text.
     ends: Vec<(usize, &'u Utterance)>,
 }
 
 impl<'u> TranscriptTokens<'u> {
-    /// What one speaker said, or both.
+    /// The tokens of one speaker, or of both.
     pub fn from_utterances(utterances: &'u [Utterance], only: Option<Speaker>) -> Self {
         let (mut text, mut ends) = (String::new(), Vec::new());
         for speaker in Speaker::ALL.into_iter().filter(|one| only.is_none_or(|only| only == *one)) {
@@ -116,8 +116,8 @@ pub fn matching_rules(site: &Site, queues: &BTreeSet<QueueName>, utterances: &[U
     matching.collect()
 }
 
-/// Masks each run of at least `digits_min` digits, in figures or as English or Chinese words; 0 masks none.
-/// A run continues in the speaker's next utterance, because people dictate numbers in groups.
+/// Masks each run of at least `digits_min` digits, as numerals or as English or Chinese words; 0 masks none. A run
+/// continues in the speaker's next utterance, because people dictate numbers in groups.
 pub fn mask_digits(utterances: &mut [Utterance], digits_min: usize) {
     if digits_min > 0 {
         apply_masks(digit_runs(utterances, digits_min), utterances);

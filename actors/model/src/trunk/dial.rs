@@ -8,7 +8,7 @@ use crate::call::{CallRow, LegRole, LegRow};
 use crate::ids::{AgentId, LegId, TrunkName};
 use crate::limits;
 
-/// An attempt to reach the outside number of Follow Me, a ring group member or an agent.
+/// An attempt to reach the external number of a Follow Me entry, ring group member or agent.
 pub struct ExternalDial {
     pub leg: ExternalLeg,
     pub agent: Option<AgentId>,
@@ -29,7 +29,7 @@ impl ExternalDial {
 }
 
 impl CallRow {
-    /// The addresses of a leg's host that have not taken the call since this host had its last turn.
+    /// The addresses of a leg's host that have failed during the current attempt on that host.
     pub fn addresses_tried(&self, leg: LegId) -> Vec<SocketAddr> {
         let Some(own) = self.leg(leg) else {
             return Vec::new();
@@ -40,8 +40,8 @@ impl CallRow {
         tried.collect()
     }
 
-    /// The destinations of trunks that have not taken the call since it rings; `None` if it may try no
-    /// further one. Each external number has its own attempts.
+    /// The trunk destinations that have failed since the call started ringing; `None` if the attempt limit is reached.
+    /// Each external number has its own limit.
     pub fn ways_tried(&self, external: Option<&ExternalDial>) -> Option<BTreeSet<(TrunkName, String)>> {
         let since = self.ringing_since();
         let is_attempt = |leg: &&LegRow| match external {
@@ -52,7 +52,7 @@ impl CallRow {
         if attempts().count() >= limits::TRUNK_ATTEMPTS {
             return None;
         }
-        // A host with further addresses is called again, at the next of them.
+        // A host with more addresses is retried at the next one.
         let tried = attempts().filter(|leg| leg.other_than.is_none());
         let tried = tried.filter_map(|leg| match (leg.transport_role(), &leg.target) {
             (LegRole::Trunk(name, _), Some(to)) => Some((name.clone(), to.uri.clone())),

@@ -1,10 +1,7 @@
-//! Trunks: what is known of each (use, destinations, registration at the carrier), the order in
-//! which trunks and their destinations are tried, and the caller's number that is shown beyond a
-//! trunk.
+//! Trunk state (usage, destination health, registration), failover order and caller ID.
 //!
-//! Which legs hold a channel is derived from the legs themselves and stored nowhere. A row keeps
-//! only what cannot be derived: the highest number of channels so far, the calls that began within
-//! the last second, counters, which destinations answer, and our registration.
+//! Channel occupancy is derived from the legs and never stored. A row holds only what cannot be derived: the peak
+//! channel count, the last second's call starts, counters, destination reachability and our registration.
 
 pub mod dial;
 
@@ -20,7 +17,7 @@ use crate::limits;
 use crate::site::{CallerId, WeightedEntry};
 use crate::time::TimeMs;
 
-/// The carrier's host has no address, or no connection to it could be made (Q.850: network out of order).
+/// The carrier's host did not resolve, or the connection failed (Q.850: network out of order).
 pub const UNREACHABLE: Cause = Cause::new(503, 38);
 
 /// The part of a trunk's state that cannot be derived from its live legs.
@@ -28,50 +25,50 @@ pub const UNREACHABLE: Cause = Cause::new(503, 38);
 pub struct TrunkRow {
     pub tenant: TenantId,
     pub name: TrunkName,
-    /// Highest number of channels in use at a time so far.
+    /// The peak number of channels in use.
     pub peak: u32,
-    /// When that was reached first.
+    /// When the peak was first reached.
     pub peak_at: Option<TimeMs>,
-    /// Calls begun within the last second and how many at each instant, oldest first.
-    /// Kept only for a trunk with a limit of calls per second, which also bounds it.
+    /// Call starts in the last second, counted per instant, oldest first. Tracked only under a CPS limit, which also
+    /// bounds its length.
     pub begun: Vec<(TimeMs, u32)>,
     /// Channels seized so far.
     pub seized: u64,
-    /// Calls that found no channel free, came too fast, or were refused by the carrier.
+    /// Calls rejected by the channel limit, the CPS limit or the carrier.
     pub refused: u64,
-    /// Channels given back without a final answer of the far end.
+    /// Channels released without a final response from the far end.
     pub doubtful: u64,
-    /// Destinations whose state is known, as the site writes them.
+    /// Destinations with a known state, by configured URI.
     pub destinations: BTreeMap<String, Destination>,
-    /// Our registration at the carrier, once the registrar was asked.
+    /// Our registration with the carrier, once it has been attempted.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub registration: Option<TrunkRegistration>,
-    /// Somebody has taken it out of use for calls that go out.
+    /// Administratively disabled for outbound calls.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_off: bool,
-    /// When emergency calls of callers over it ended other calls within the last hour, oldest first; at most
-    /// [`EMERGENCY_ROOM`](limits::EMERGENCY_ROOM).
+    /// The times in the last hour at which emergency calls from this trunk pre-empted other calls, oldest first; at
+    /// most [`limits::EMERGENCY_PREEMPTIONS`].
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub cleared: Vec<TimeMs>,
-    /// Until then somebody may be forging calls over it: our answers to some have had no ACK.
+    /// Until then its calls may be spoofed: some of our responses got no ACK.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub doubted_until: TimeMs,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrunkRegistration {
-    /// True while the registrar has our address.
+    /// True while the registrar holds our binding.
     pub is_up: bool,
     pub since: TimeMs,
-    /// Since when attempts fail; `None` if the last one did not.
+    /// The start of the current run of failures; `None` if the last attempt succeeded.
     pub failing_since: Option<TimeMs>,
-    /// The registrar's last answer, in words.
+    /// The registrar's last response, as text.
     pub answer: String,
     /// The realm of its first challenge.
     pub realm: Option<String>,
-    /// The proxies that calls to it pass, the nearest first (RFC 3608).
+    /// The Service-Route for outbound calls, nearest proxy first (RFC 3608).
     pub route: Vec<String>,
-    /// The server that accepted the registration last: others of the registrar may not know us.
+    /// The server that last accepted the registration; the registrar's other servers may not have our binding.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub server: Option<SocketAddr>,
 }
@@ -80,13 +77,12 @@ named_enum! {
     /// Whether calls can use a trunk.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum TrunkState {
-        /// We are registering for the first time.
+        /// The first registration is in progress.
         Registering = "registering",
-        /// They can.
         Up = "up",
-        /// They cannot: no destination answers, or the registration has failed.
+        /// No destination responds, or the registration has failed.
         Down = "down",
-        /// Nobody has asked yet.
+        /// Not probed yet.
         Unknown = "unknown",
     }
 }
@@ -102,16 +98,16 @@ impl From<TrunkReachability> for TrunkState {
 }
 
 named_enum! {
-    /// Whether a destination answers. Ordered worst first: the reach of a trunk is the greatest one
-    /// among its destinations.
+    /// Whether a destination responds. Ordered worst first, so a trunk's reachability is the maximum over its
+    /// destinations.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
     #[serde(rename = "Reach")]
     pub enum TrunkReachability {
-        /// It failed to answer a few times in a row.
+        /// Several consecutive requests failed.
         Down = "down",
-        /// Nobody has asked yet.
+        /// Not probed yet.
         Unknown = "unknown",
-        /// It answered the last time.
+        /// The last request got a response.
         Up = "up",
     }
 }
@@ -120,17 +116,17 @@ named_enum! {
 pub struct Destination {
     pub reach: TrunkReachability,
     pub since: TimeMs,
-    /// The last failure, a SIP status; 408 for no answer.
+    /// The SIP status of the last failure; 408 for a timeout.
     pub status: u16,
-    /// Failures in a row.
+    /// Consecutive failures.
     pub failures: u32,
     pub failed_at: TimeMs,
-    /// True when a check found this state, false when a call did.
+    /// True if an OPTIONS ping detected this state, false if a call did.
     pub checked: bool,
 }
 
 impl Destination {
-    /// Why it counts as down, in words.
+    /// A human-readable reason why it is down.
     pub fn down_reason(&self) -> String {
         match self.status {
             408 => String::from("does not answer"),
@@ -144,7 +140,7 @@ impl TrunkRow {
         Self { tenant, name, ..Self::default() }
     }
 
-    /// How often emergency calls of callers over it have ended other calls within the hour.
+    /// The number of emergency pre-emptions by this trunk's callers in the last hour.
     pub fn recent_preemptions(&self, now: TimeMs) -> u32 {
         let is_recent = |at: &&TimeMs| now.since(**at) < limits::USAGE_WINDOW_MS;
         let recent = self.cleared.iter().filter(is_recent);
@@ -156,9 +152,8 @@ impl TrunkRow {
         self.cleared.push(now);
     }
 
-    /// True when a call may begin now: fewer than `cps` began within the last second.
-    /// A sliding window and not a bucket, so that no second, wherever it begins, holds `cps` + 1
-    /// calls.
+    /// True if fewer than `cps` calls started in the last second. It uses a sliding window rather than a token bucket,
+    /// so that no one-second span ever holds `cps` + 1 calls.
     pub fn is_within_cps(&self, cps: u32, now: TimeMs) -> bool {
         let recent = self.begun.iter().filter(|(at, _)| now.since(*at) < 1_000);
         cps == 0 || recent.map(|(_, count)| *count).sum::<u32>() < cps
@@ -178,26 +173,25 @@ impl TrunkRow {
     }
 }
 
-/// True for an answer with which a carrier refuses our call, not one that tells of the called party:
-/// busy, not there, unknown, or unwilling.
+/// True if the status means that the carrier rejected our call, rather than that the callee is busy, unavailable,
+/// unknown or declining.
 ///
-/// 408 is no refusal, in either of its meanings: a carrier sends it when the called party has not
-/// answered in time, and the exchange itself notes it when the destination has not answered at all
-/// (as in [`Destination::status`]).
+/// 408 is not a rejection in either sense: a carrier sends it when the callee does not answer in time, and we record it
+/// when the destination does not respond at all (see [`Destination::status`]).
 pub fn is_carrier_rejection(status: u16) -> bool {
     let tells_of_party = matches!(status, 404 | 408 | 410 | 480 | 484 | 486 | 487 | 600 | 603 | 604 | 607);
     status >= 400 && !tells_of_party
 }
 
-/// True for an answer after which another destination, or another carrier, may take the call: this one has not
-/// answered in time, has a fault, or refuses us and not the called party. That is what carriers mean by 401, 403
-/// and 407: the account, or the caller's number. A call that goes in circles (482, 483) ends.
+/// True if the call should fail over to another destination or carrier: this one timed out, failed, or rejected us
+/// rather than the callee. Carriers use 401, 403 and 407 for our account or caller ID. A looping call (482, 483) is not
+/// retried.
 pub fn is_failover_status(status: u16) -> bool {
     status == 408 || is_carrier_rejection(status) && !matches!(status, 482 | 483)
 }
 
-/// The entries of a list in the order they are tried for the call with this `seed`. Entries without
-/// weight keep their written place; neighbours with weights are drawn by weight.
+/// The failover order for the call with this `seed`. Unweighted entries keep their position; adjacent weighted entries
+/// are shuffled by weight.
 pub fn weighted_order<T>(choices: &[WeightedEntry<T>], seed: u64) -> Vec<&T> {
     let mut ordered = Vec::with_capacity(choices.len());
     let mut draw = seed;
@@ -228,7 +222,7 @@ pub fn splitmix64(seed: u64) -> u64 {
 }
 
 impl CallerId {
-    /// True for a rule that makes another number of each caller's.
+    /// True if the rule strips or prepends digits.
     pub fn rewrites_numbers(&self) -> bool {
         matches!(self, Self::Own { .. }) && *self != Self::default()
     }
@@ -236,7 +230,7 @@ impl CallerId {
     pub fn presented_number(&self, number: &str) -> String {
         match self {
             Self::Fixed(fixed) => fixed.clone(),
-            // A complete number needs nothing before it.
+            // An E.164 number needs no prefix.
             Self::Own { strip: 0, .. } if number.starts_with('+') => number.to_owned(),
             Self::Own { strip, prepend } => {
                 let rest = number.chars().skip(*strip);

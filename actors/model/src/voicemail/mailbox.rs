@@ -1,8 +1,7 @@
-//! Messages in mailboxes, as rows.
+//! Voicemail message rows.
 //!
-//! The sound of a message is kept like that of a call: sealed, in files of two nodes, under the id of the
-//! message. So each message has a row among the recordings too, which has the key of its sound
-//! ([`RecordingRow`]). Both rows are deleted together.
+//! A message's audio is stored like a call recording: encrypted, on two nodes, under the message id. Each message
+//! therefore also has a [`RecordingRow`], which holds the encryption key. Both rows are deleted together.
 
 use serde::{Deserialize, Serialize};
 
@@ -17,11 +16,11 @@ use crate::voicemail::prompts::VoicemailPrompt;
 
 pub type VoicemailKey = (TenantId, MailboxName, RecordingId);
 
-/// A message in a mailbox, or the greeting that its owner has spoken.
+/// A voicemail message, or a greeting recorded by the mailbox owner.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "MessageRow")]
 pub struct VoicemailRow {
-    /// Its id, which is that of its sound.
+    /// Also the id of its recording.
     pub id: RecordingId,
     pub tenant: TenantId,
     pub mailbox: MailboxName,
@@ -31,18 +30,18 @@ pub struct VoicemailRow {
     /// The customer who called, if known.
     pub customer: Option<CustomerId>,
     pub call: CallId,
-    /// When the caller began to speak.
+    /// When recording started.
     pub left_at: TimeMs,
-    /// When the caller had finished; `None` while that is not so.
+    /// When recording ended; `None` while it is in progress.
     pub ended_at: Option<TimeMs>,
-    /// When somebody heard it first.
+    /// When it was first played.
     pub heard_at: Option<TimeMs>,
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_greeting: bool,
-    /// True while it is still to be sent by e-mail.
+    /// True until it has been e-mailed.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_to_mail: bool,
-    /// No node of the exchange had its sound any more when it was to be heard, or when the exchange was restored.
+    /// Its audio was missing on every node at playback or after a restore.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub is_lost: bool,
     /// Set while its mailbox is removed from the site. Only a rollback makes it accessible again.
@@ -80,17 +79,17 @@ impl VoicemailRow {
         self.is_recorded_message() && !self.is_unscreened
     }
 
-    /// True for a complete message, even before screening.
+    /// True for a complete message, even before its silence check.
     pub fn is_recorded_message(&self) -> bool {
         self.ended_at.is_some() && !self.is_greeting
     }
 
-    /// How long it lasts, ms; 0 while the caller speaks.
+    /// The duration in ms; 0 while recording.
     pub fn length_ms(&self) -> u64 {
         self.ended_at.map_or(0, |end| end.since(self.left_at))
     }
 
-    /// How much of the time for all messages it takes, ms: while the caller speaks, as much as it may become.
+    /// The storage quota it uses, in ms. While recording, it reserves the maximum length.
     pub fn quota_ms(&self) -> u64 {
         self.ended_at.map_or(limits::MESSAGE_MS_MAX, |_| self.length_ms())
     }
@@ -112,11 +111,11 @@ pub struct VoicemailCounts {
     pub heard: usize,
 }
 
-/// The sound of a caller who speaks into a mailbox, or for a flow.
+/// A recording of the caller, for a mailbox or an IVR flow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Spoken")]
 pub struct CallerRecording {
-    /// The message or greeting that it becomes.
+    /// The id of the resulting message or greeting.
     pub recording: RecordingId,
     pub since: TimeMs,
 }
@@ -124,12 +123,12 @@ pub struct CallerRecording {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "MailSound")]
 pub enum MailboxAudio {
-    /// Words of the exchange, one after the other.
+    /// A sequence of system prompts.
     Words(Language, Vec<VoicemailPrompt>),
-    /// A greeting of the site.
+    /// A greeting configured in the site.
     Site(BlobId),
-    /// A message, or a greeting that the owner has spoken.
+    /// A message, or a greeting recorded by the owner.
     Spoken(RecordingId),
-    /// The tone behind which the caller speaks.
+    /// The beep before recording.
     Tone,
 }

@@ -10,7 +10,7 @@ use crate::ivr::flow::MenuAnswer;
 use crate::ivr::flow::secure_dtmf::SecretDigits;
 use crate::security::user::PinHash;
 
-/// Digits of a PIN. A shorter one is soon guessed.
+/// The allowed PIN length. Shorter PINs are too easy to guess.
 pub const PIN_LENGTH: RangeInclusive<usize> = 4..=12;
 
 /// A PIN that overrides the site file's.
@@ -21,7 +21,7 @@ pub struct VoicemailPinRow {
     pub hash: PinHash,
 }
 
-/// What to do with an entered PIN.
+/// How to process an entered PIN.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PinEntry {
     /// Hash it with this salt.
@@ -31,7 +31,7 @@ pub enum PinEntry {
 }
 
 impl PinEntry {
-    /// What is committed in place of the digits.
+    /// The observation that is committed in place of the digits.
     pub fn observation(&self, leg: LegId, prompt: u32, digits: &SecretDigits) -> Observation {
         let digits = digits.reveal();
         let is_right = match self {

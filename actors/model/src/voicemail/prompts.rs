@@ -1,46 +1,46 @@
-//! Words of the exchange for callers who leave a message in a mailbox, and for its owner.
+//! System prompts for voicemail deposit and retrieval.
 
 use serde::{Deserialize, Serialize};
 
 use crate::ivr::numerals::{Numerals, number, quantity};
 
-/// Digits of a caller's number that are read out; the rest is left out.
+/// The maximum number of caller ID digits that are read out.
 const DIGITS_MAX: usize = 15;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "MailWords")]
 pub enum VoicemailPrompt {
-    /// To a caller: leave a message behind the tone.
+    /// To a caller: leave a message after the tone.
     Greeting,
     /// To a caller: the message is saved.
     Saved,
     /// To a caller: the message may be lost.
     Unsaved,
-    /// To a caller: the mailbox takes no messages.
+    /// To a caller: the mailbox is full.
     Full,
-    /// To the owner: type the PIN.
+    /// To the owner: enter the PIN.
     Pin,
-    /// To the owner: how many messages there are.
+    /// To the owner: the message counts.
     Count { new: u16, heard: u16 },
     /// To the owner: the next message is from this number; empty if it is not known.
     From(String),
-    /// To the owner: which keys there are for a message.
+    /// To the owner: the message options.
     Choices,
     /// To the owner: the message is deleted.
     Deleted,
-    /// To the owner: dial the extension that is to get the message.
+    /// To the owner: enter the extension to forward the message to.
     Dial,
-    /// To the owner: that extension has it.
+    /// To the owner: the message was forwarded.
     PassedOn,
     /// To the owner: that is not possible.
     Refused,
-    /// To the owner: there are no more messages, and a greeting can be spoken.
+    /// To the owner: there are no more messages; a greeting can be recorded.
     NoMore,
-    /// To the owner: speak the greeting behind the tone.
+    /// To the owner: record the greeting after the tone.
     Speak,
-    /// To the owner: callers hear the new greeting from now on.
+    /// To the owner: the new greeting is active.
     GreetingSaved,
-    /// To the owner: no node that is up has the sound of the message.
+    /// To the owner: no live node has the message's audio.
     Missing,
     /// To a caller: 0 reaches the operator.
     Operator,
@@ -70,7 +70,7 @@ pub enum VoicemailPrompt {
     Shared,
 }
 
-/// The names of the recordings that say this.
+/// The audio clips that make up a prompt.
 pub fn voicemail_prompt_names<'t>(language: impl Numerals<'t>, what: &VoicemailPrompt) -> Vec<&'t str> {
     let one = match what {
         VoicemailPrompt::Greeting => "mail-greeting",

@@ -15,9 +15,8 @@ use strowger_model::trunk::splitmix64;
 use crate::State;
 
 impl State {
-    /// True when a caller can be called back: the caller has proved an extension, or came over a
-    /// trunk and has a number that a route leads to. Anybody may claim any number, and the exchange
-    /// pays for the call.
+    /// True if a caller can be called back: an authenticated extension, or a trunk caller with a routable number.
+    /// Caller ID can be spoofed, and we pay for the call.
     pub fn is_caller_dialable(&self, tenant: &TenantId, from: &Caller, rule: &Callback) -> bool {
         if from.extension.is_some() {
             return true;
@@ -39,7 +38,7 @@ impl State {
         readings.all(|number| Self::can_call_back(site, number))
     }
 
-    /// The callback rule of the queue in which a caller waits, if this caller may take a callback.
+    /// The callback rule of the queue in which a caller waits, if the caller is eligible.
     pub fn callback_rule(&self, call: &CallRow) -> Option<&Callback> {
         let visit = call.visit.as_ref().filter(|_| call.is_waiting())?;
         let spec = self.site(&call.tenant)?.queues.get(&visit.queue)?;
@@ -53,8 +52,7 @@ impl State {
         self.callback_index.by_owner(&owner)
     }
 
-    /// When callbacks of a queue that may not be dialled now can be again, as far as that
-    /// is known.
+    /// When a queue's closed callback window next opens, if known.
     pub fn callbacks_resume_at(&self, queue: &TenantKey<QueueName>) -> Option<TimeMs> {
         let rule = self.queue_spec(queue)?.treatment.callback.as_ref()?;
         let key = (queue.0.clone(), rule.hours.clone()?);
@@ -62,7 +60,7 @@ impl State {
         row.next_change(self.meta.now)
     }
 
-    /// Where a callback seeks an agent, if it does.
+    /// The routing request of a waiting callback, if it can be dialled now.
     pub fn callback_routing_request(&self, row: &CallbackRow, dispatch: &Dispatch) -> Option<RoutingRequest> {
         let queue = (row.tenant.clone(), row.queue.clone());
         let waits = row.state == CallbackState::Waiting;
@@ -74,20 +72,20 @@ impl State {
         })
     }
 
-    /// Where a call of our own begins: one of the service addresses held, `None` when no node can
-    /// dial now. Each has the same chance, also when calls come at regular intervals of the log.
+    /// Picks the held service address from which to originate a call; `None` if no node can dial now. The choice is
+    /// uniform, even if calls arrive at regular log intervals.
     pub fn pick_anchor(&self) -> Option<Anchor> {
         self.pick_anchor_where(|_| true)
     }
 
-    /// The same among the nodes that `admits` accepts.
+    /// Like `pick_anchor`, among the nodes that `admits` accepts.
     pub(crate) fn pick_anchor_where(&self, admits: impl Fn(strowger_model::ids::NodeId) -> bool) -> Option<Anchor> {
         let held = self.outbound_anchors().into_iter();
         let held = held.filter_map(|row| Some((row.address, row.epoch, row.holder?)));
         let mut held: Vec<Anchor> = held.collect();
         let drains = |(.., node): &Anchor| self.nodes.get(node).is_some_and(|node| node.is_leaving());
         if !held.iter().all(drains) {
-            // A node that calls are leaving begins none, unless there is no other.
+            // A draining node originates no calls, unless there is no other.
             held.retain(|anchor| !drains(anchor));
         }
         held.retain(|(.., node)| admits(*node));
@@ -102,8 +100,8 @@ impl State {
         held.get(turn.checked_rem(held.len())?).copied()
     }
 
-    /// The number with which a phone of the house calls this caller outside, as a route takes it: as it came,
-    /// as it is dialled in the country, or behind the digit for an outside line. No emergency number.
+    /// The routable number that an internal phone dials to reach this external caller: as received, in national format,
+    /// or after the outside-line access code. Never an emergency number.
     pub fn callback_dial_string(&self, tenant: &TenantId, from: &Caller) -> Option<String> {
         let site = self.site(tenant)?;
         let number = &from.number;
@@ -142,8 +140,8 @@ pub fn callback_priority_factors(row: &CallbackRow, spec: &QueueSpec) -> Priorit
     }
 }
 
-/// True if a route takes the number of a caller as it came. A number may begin by chance with the digit for an
-/// outside line, as 917 555 0123 does: without that digit it would be the number of somebody else.
+/// True if the caller's number can be routed as received. A number may happen to start with the outside-line access
+/// code, as 917 555 0123 does; stripping that digit would dial a different subscriber.
 fn is_routed_as_it_came(site: &Site, from: &Caller) -> bool {
     let Some((route, rest)) = outbound_route(site, &from.number) else {
         return false;
@@ -154,7 +152,7 @@ fn is_routed_as_it_came(site: &Site, from: &Caller) -> bool {
     !is_another || route.is_plain() && !loses_digit
 }
 
-/// The forms in which the number of a caller is dialled inside the country, and abroad.
+/// The caller's number in national and international dialling format.
 fn ways_to_dial(numbering: &Numbering, from: &Caller) -> Vec<String> {
     let complete = from.e164.map(|number| number.to_string());
     let digits = complete.as_deref().and_then(|all| all.strip_prefix('+'));

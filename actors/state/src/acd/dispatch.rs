@@ -9,10 +9,10 @@ use strowger_model::ids::{AgentId, QueueName, TenantKey};
 use crate::State;
 
 impl State {
-    /// The pools, worked out from the rows.
+    /// Rebuilds the agent pools from the rows.
     pub fn derived_dispatch(&self) -> Dispatch {
         let mut dispatch = Dispatch::new(self.sites.values().map(|row| &*row.site), &self.agents);
-        // Pools are searched by number, so calls must be placed in the new ones.
+        // Requests refer to pools by id, so they must be built against the new pools.
         for key in self.agents.keys() {
             dispatch.update_agent(key, self.presence_of(key));
         }
@@ -33,7 +33,7 @@ impl State {
         dispatch
     }
 
-    /// How the pools see an agent; `None` when the site does not know the agent.
+    /// An agent's presence in the pools; `None` if the agent is not in the site.
     pub fn presence_of(&self, key: &TenantKey<AgentId>) -> Option<PoolPresence> {
         let agent = self.agents.get(key)?;
         let spec = self.agent_spec(key)?;
@@ -46,7 +46,7 @@ impl State {
         })
     }
 
-    /// Where a call seeks an agent, if it does.
+    /// The routing request of a call that currently needs an agent.
     pub fn seeker_in(
         &self,
         row: &CallRow,
@@ -63,8 +63,8 @@ impl State {
         seeks.then(|| self.routing_request_for(visit, queue, dispatch)).flatten()
     }
 
-    /// How many agents could take a caller of this queue now, after as many steps of its rule as
-    /// the callers who wait have passed.
+    /// The number of agents who could take a call from this queue now, at the furthest routing step that any waiting
+    /// caller has reached.
     pub fn free_agents(&self, queue: &TenantKey<QueueName>) -> usize {
         let steps = self.waiting_calls(queue).filter_map(|call| call.visit.as_ref());
         let steps = steps.map(|visit| visit.step).max();

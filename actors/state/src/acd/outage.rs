@@ -13,7 +13,7 @@ use strowger_model::time::TimeMs;
 use crate::State;
 
 impl State {
-    /// The outage that a call meets on arrival, with the queue of its number, even outside business hours.
+    /// The outage that applies to an arriving call, with the dialled number's queue, even outside business hours.
     pub fn outage_at_number(
         &self,
         site: &Site,

@@ -1,7 +1,6 @@
-//! Waiting callers, as supervisors are told of them: who is served next, and why each still waits. Records
-//! keep the reason for which a caller had to wait.
+//! Waiting callers as shown to supervisors: the service order, and each caller's wait reason, which CDRs also store.
 //!
-//! Nothing is decided here: both follow from the facts by which `assign` decides.
+//! This module makes no decisions: it derives both from the same inputs as `assign`.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::acd::dispatch::{AgentPool, PoolId};
@@ -16,24 +15,24 @@ use crate::acd::queues::priority_factors;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LiveWaitReason<'s> {
     Rings(&'s AgentId),
-    /// The caller waits for this agent, who is in this state.
+    /// The caller is reserved for this agent, who is in this state.
     Kept(&'s AgentId, AgentState),
-    /// Nobody who could serve the caller is at work.
+    /// No eligible agent is logged in and unpaused.
     NobodyAtWork,
-    /// Everybody who could serve the caller is busy.
+    /// All eligible agents are busy.
     NobodyFree,
-    /// Agents of the queue are free, and none of them has the skills.
+    /// Agents are free, but none has the required skills.
     Skills,
     /// Every free agent has missed this caller before.
     Missed,
-    /// An agent is free: it is the caller's turn, or that of others before.
+    /// An agent is free, and will take this caller or one ahead of it.
     Turn,
-    /// The caller has proved nothing, and nothing has come from there yet.
+    /// The caller is unauthenticated, and no media has been received yet.
     Unheard,
 }
 
 impl LiveWaitReason<'_> {
-    /// The word in the interface.
+    /// The value in the API.
     pub fn as_str(&self) -> &'static str {
         match self {
             Self::Rings(_) => "rings",
@@ -49,7 +48,7 @@ impl LiveWaitReason<'_> {
 }
 
 impl State {
-    /// The order, start of the wait and priority with which no waiting caller outscores this one.
+    /// The arrival order, wait start and priority that put this caller at the head of the queue.
     pub fn head_position(&self, id: CallId, queue: &QueueName) -> Option<(u64, TimeMs, i64)> {
         let call = self.calls.get(&id)?;
         let key = (call.tenant.clone(), queue.clone());
@@ -63,8 +62,7 @@ impl State {
         Some((id.0, since, priority))
     }
 
-    /// The callers who wait in a queue, in the order in which they are served if nobody comes who goes
-    /// first.
+    /// A queue's waiting callers in service order, barring higher-priority arrivals.
     pub fn callers_in_order(&self, queue: &TenantKey<QueueName>) -> Vec<&CallRow> {
         let Some(spec) = self.queue_spec(queue) else {
             return Vec::new();
@@ -115,7 +113,7 @@ impl State {
         })
     }
 
-    /// True if an agent is free who serves the queue and lacks the skills.
+    /// True if a free agent of the queue lacks the required skills.
     fn has_free_unfit(&self, pool: &AgentPool) -> bool {
         let mut unfit = pool.unfit.iter().take(limits::EXPLAINED_AGENTS);
         unfit.any(|agent| {

@@ -13,15 +13,14 @@ use strowger_model::site::{QueueSpec, Strategy};
 use crate::State;
 
 impl State {
-    /// Place of a waiting call in its queue, from 1: behind the callers and the callbacks
-    /// that are served before it, if nobody comes who goes first.
+    /// The 1-based queue position of a waiting call, counting the callers and callbacks currently ahead of it.
     pub fn queue_position(&self, call: &CallRow) -> Option<u64> {
         let visit = call.visit.as_ref().filter(|_| call.is_waiting())?;
         let queue = (call.tenant.clone(), visit.queue.clone());
         let claim = priority_factors(visit, self.queue_spec(&queue)?);
         let ahead = |line: &WaitingLine| line.count_ahead(visit.priority, &claim, self.meta.now);
         let callers = ahead(self.lines.get(&queue)?);
-        // Outside their hours callbacks take no turn.
+        // Callbacks do not count outside their hours.
         let line = self.callback_index.waiting_line(&queue);
         let callbacks = line.filter(|_| self.is_callback_window_open(&queue)).map_or(0, ahead);
         u64::try_from(callers + callbacks).ok().map(|before| before + 1)
@@ -31,7 +30,7 @@ impl State {
         self.site(&queue.0)?.queues.get(&queue.1)
     }
 
-    /// Where a queued call or conversation seeks an agent.
+    /// The routing request of a queued call or conversation.
     pub(crate) fn routing_request_for(
         &self,
         visit: &QueueEntry,
@@ -46,12 +45,12 @@ impl State {
         Some(RoutingRequest { search, claim: priority_factors(visit, spec) })
     }
 
-    /// The callback that seeks an agent under this id; `None` if that is a caller.
+    /// The queued callback with this id; `None` if the id is a caller's.
     pub fn queued_callback(&self, seeker: CallId) -> Option<&CallbackRow> {
         self.callbacks.get(&seeker).filter(|row| !row.is_dormant())
     }
 
-    /// Agents who missed a caller, or did not take a callback.
+    /// The agents who missed this caller or callback.
     pub fn skipped_agents(&self, seeker: CallId) -> &[SkippedAgent] {
         if let Some(row) = self.queued_callback(seeker) {
             return &row.passed_over;
@@ -61,8 +60,8 @@ impl State {
         visit.map_or(&[], |visit| &visit.passed_over)
     }
 
-    /// Tests an agent for the skill that a flow set on this call or callback. The skill is waived once the queue's
-    /// rule relaxes, and while nobody at work has it, so that it never strands a caller.
+    /// Tests an agent for the skill that a flow set on this call or callback. The skill is waived once the queue's rule
+    /// relaxes, and while no working agent has it, so that it never strands a caller.
     pub fn skill_filter<'s>(&'s self, pool: &'s AgentPool, seeker: CallId) -> impl Fn(&AgentId) -> bool + 's {
         let callback = self.queued_callback(seeker).map(|row| &row.data);
         let data = callback.or_else(|| Some(&self.calls.get(&seeker)?.data));
@@ -76,8 +75,7 @@ impl State {
         move |agent: &AgentId| rule.is_none_or(|rule| fits(rule, agent))
     }
 
-    /// Ready members of a pool who may be offered this caller or callback, in the order of
-    /// asking.
+    /// The ready members of a pool who may be offered this caller or callback, in offer order.
     pub fn eligible_agents<'s>(&'s self, pool: &'s AgentPool, seeker: CallId) -> impl Iterator<Item = &'s AgentId> {
         let begin = match pool.strategy {
             Strategy::Random => random_start(self.meta.index, seeker.0),
@@ -86,7 +84,7 @@ impl State {
         let passed_over = self.skipped_agents(seeker);
         let missed_by = move |agent: &AgentId| passed_over.iter().find(|one| one.agent == *agent);
         let is_skilled = self.skill_filter(pool, seeker);
-        // Agents who missed the caller are asked again only when every agent at work has done so.
+        // Agents who missed the caller get another offer only once every working agent has missed it.
         let again = !passed_over.is_empty()
             && pool.working.iter().all(|agent| !is_skilled(agent) || missed_by(agent).is_some());
         // A conversation does not depend on a registration that may just have expired.
@@ -109,12 +107,12 @@ impl State {
         })
     }
 
-    /// True when an agent is ready at this very time: bindings may have ended since.
+    /// True if an agent is ready right now; a binding may have expired since the pools were updated.
     pub fn is_ready_now(&self, key: &TenantKey<AgentId>) -> bool {
         self.agents.get(key).is_some_and(|agent| self.agent_state(agent) == AgentState::Ready)
     }
 
-    /// True when customers of a queue may be called back now, as far as that was noted.
+    /// True if a queue's callbacks may be dialled now, according to the recorded state of its hours.
     pub fn is_callback_window_open(&self, queue: &TenantKey<QueueName>) -> bool {
         let rule = self.queue_spec(queue);
         if rule.is_some_and(|spec| spec.treatment.callback.is_none()) {

@@ -1,4 +1,4 @@
-//! What a waiting caller hears and is offered: announcements, estimated wait and callbacks.
+//! Queue treatment: announcements, estimated wait and callback offers.
 
 use strowger_model::acd::estimator::{WaitEstimator, WaitInputs};
 use strowger_model::acd::saved_position::count_ahead;
@@ -23,13 +23,13 @@ impl State {
         Some(&spec.treatment)
     }
 
-    /// Pause between two announcements to this waiting caller, ms; `None` = none are made.
+    /// The interval between announcements to this waiting caller, in ms; `None` if they are disabled.
     pub fn announcement_interval_ms(&self, call: &CallRow) -> Option<u64> {
         let pause = self.treatment_of(call)?.announce_ms;
         (pause > 0).then_some(pause)
     }
 
-    /// The announcement for this waiting caller now; `None` when there is nothing to tell.
+    /// The current announcement for this waiting caller; `None` if there is nothing to announce.
     pub fn queue_announcement(&self, call: &CallRow) -> Option<(Language, Announcement)> {
         let treatment = self.treatment_of(call)?;
         let visit = call.visit.as_ref()?;
@@ -47,8 +47,8 @@ impl State {
         (!content.is_empty()).then_some((treatment.language, Announcement::Waiting(content)))
     }
 
-    /// True when a key means something now: to the queue of this waiting caller, or because it refuses
-    /// the recording, skips in one that is played, or ends a message.
+    /// True if a DTMF digit has an effect now: as a queue option, or to opt out of recording, seek in a playback or end
+    /// a message.
     pub fn accepts_dtmf(&self, call: &CallRow, key: DtmfDigit) -> bool {
         let means = |treatment: &Treatment| {
             treatment.advert.is_some_and(|(own, _)| own == key)
@@ -65,17 +65,16 @@ impl State {
             || self.callback_rule(call).is_some_and(|rule| rule.key == key)
     }
 
-    /// The key that takes a callback, once this caller has waited long enough for it.
+    /// The digit that requests a callback, once this caller has waited long enough.
     fn callback_offered(&self, call: &CallRow) -> Option<DtmfDigit> {
         let rule = self.callback_rule(call)?;
         let waited_ms = self.meta.now.since(call.visit.as_ref()?.entered_at);
         (waited_ms >= rule.after_ms).then_some(rule.key)
     }
 
-    /// The estimated wait at a place of a queue, ms, for a caller with this order, as
-    /// [`WaitEstimator::expected_ms`] works it out. Callers who came earlier to other queues count in
-    /// proportion to the agents that serve both. `None` before the first call is over or while
-    /// nobody is at work.
+    /// The estimated wait in ms at a queue position, for a caller with this arrival order; see
+    /// [`WaitEstimator::expected_ms`]. Earlier callers in other queues count in proportion to the shared agents. `None`
+    /// until a call has ended, or while no agent is working.
     pub fn estimated_wait_ms(&self, queue: &TenantKey<QueueName>, order: u64, place: u64) -> Option<u64> {
         let estimator = self.estimator(queue)?;
         let cycle_ms = estimator.cycle_ms()?;
@@ -112,20 +111,18 @@ impl State {
         row.pace.as_ref()
     }
 
-    /// Agents at work who may serve a queue, whatever they are doing; `None` without such a
-    /// queue.
+    /// The number of working agents of a queue, in any state; `None` for an unknown queue.
     pub fn staffed_agents(&self, queue: &TenantKey<QueueName>) -> Option<u64> {
         let pool = self.dispatch.pool(self.dispatch.pool_of(queue, 0)?)?;
         u64::try_from(pool.working.len()).ok()
     }
 }
 
-/// Finds overflows that lead from a queue back to itself, also through ring groups that nobody answers,
-/// and returns the queues on this way. Without this check, a caller could be sent round for ever. Ways
-/// through menus and flows are found by [`find_routing_loop`](strowger_model::site::find_routing_loop).
+/// Finds an overflow cycle, possibly via unanswered ring groups, that would loop a caller forever, and returns its
+/// queues. Cycles through menus and flows are found by [`find_routing_loop`](strowger_model::site::find_routing_loop).
 pub fn find_overflow_loop(site: &Site) -> Option<Vec<QueueName>> {
     let queues = &site.queues;
-    // Where a group leads; it is checked elsewhere that groups do not lead in circles.
+    // The queue that a group overflows to. Cycles of groups are checked elsewhere.
     let beyond_group = |mut group: GroupName| {
         for _ in 0..limits::RING_GROUPS_PER_CALL {
             match site.ring_groups.get(&group)?.otherwise.clone()? {
@@ -154,7 +151,7 @@ pub fn find_overflow_loop(site: &Site) -> Option<Vec<QueueName>> {
         targets.into_iter().flatten().filter_map(queue).collect()
     };
     for start in queues.keys() {
-        // Depth first; a way is never longer than there are queues.
+        // Depth-first search; a path is bounded by the number of queues.
         let mut ways = vec![vec![start.clone()]];
         let mut seen = std::collections::BTreeSet::new();
         while let Some(way) = ways.pop() {

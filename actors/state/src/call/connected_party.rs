@@ -1,8 +1,7 @@
-//! The party that a phone of the house shows: its number, and the name that the site gives an extension
-//! or that is kept with a customer.
+//! Connected-party identification for internal phones: the number, and the extension's or customer's name.
 //!
-//! Invariants: names are for phones of the house, and no trunk is told any. If an extension
-//! forwards its calls to a number outside, phones show the extension and not that number.
+//! Invariants: names go only to internal phones, never to a trunk. If an extension forwards to an external number,
+//! phones display the extension, not that number.
 
 use strowger_model::call::data::failed_verification;
 use strowger_model::call::segment::Segment;
@@ -14,30 +13,28 @@ use strowger_model::time::TimeMs;
 
 use crate::State;
 
-/// A party as a phone of the house is shown it.
+/// A party as presented to an internal phone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PresentedParty {
     pub shown: PresentedCallerId,
-    /// The customer who this is: the name kept with the customer comes first.
+    /// The matching customer, whose stored name takes precedence.
     pub customer: Option<CustomerId>,
-    /// Words before the name, such as the client company that is called; may be empty.
+    /// Text before the name, such as the client being called; may be empty.
     pub before: String,
 }
 
-/// Stands before the name of a party that nobody has taken, at the phone that had passed it on or parked
-/// it.
+/// Name prefix for an unanswered transfer or parked call that recalls to its originator.
 const BACK: &str = "Back: ";
-/// The same where the country code is 86.
+/// Used for country code 86.
 const BACK_IN_CHINA: &str = "退回：";
 
-/// Stands before the name while a supervisor listens.
+/// Name prefix while a supervisor is monitoring.
 const OVERHEARD: &str = "Monitored: ";
-/// The same where the country code is 86.
+/// Used for country code 86.
 const OVERHEARD_IN_CHINA: &str = "监听中：";
 
 impl State {
-    /// The name of a party: the one that the site gives its extension, else the one that came with
-    /// the call.
+    /// A party's display name: its extension's configured name, else the one received with the call.
     pub(crate) fn display_name(&self, call: &CallRow, party: &Caller) -> String {
         let site = self.site(&call.tenant);
         let extension = party.extension.as_ref();
@@ -51,11 +48,11 @@ impl State {
         self.display_name(call, &Caller::from_extension(Extension::from(&*call.to)))
     }
 
-    /// The caller as a phone is shown it that rings for this call.
+    /// The caller as presented to a phone that rings for this call.
     pub fn ringing_party_id(&self, call: &CallRow, role: &LegRole) -> PresentedParty {
         let customer = match role {
             LegRole::Trunk(..) => None,
-            // An extension that is to call sees the customer whom it will reach.
+            // The originating extension sees the customer it is about to call.
             _ if call.is_originating() => call.customer.clone(),
             _ => customer_as(call, &self.presented_served_party(call)),
         };
@@ -73,7 +70,7 @@ impl State {
         }
     }
 
-    /// Names the client company that is called to a phone that answers for it; empty if there is none.
+    /// The client's name as a prefix for an answering phone; empty if the call has no client.
     fn client_called(&self, call: &CallRow, role: &LegRole) -> String {
         let answers = matches!(role, LegRole::Agent(_) | LegRole::Extension(_));
         let client = call.client.as_ref().filter(|_| answers);
@@ -91,15 +88,14 @@ impl State {
         site.is_some_and(|site| site.numbering.country == "86")
     }
 
-    /// The party with which the phone of a leg is connected, or that rings for it. `None` if there is
-    /// nothing to say: the leg leads to no phone of the house, or several parties ring or talk. While a
-    /// supervisor listens there is always something to say.
+    /// The party that a leg's phone is connected to or calling. `None` if the leg is not an internal phone, or if
+    /// several parties are ringing or connected. A monitoring notice always yields a party.
     pub fn connected_party(&self, call: &CallRow, leg: &LegRow) -> Option<PresentedParty> {
         self.connected_party_update(None, call, leg)
     }
 
-    /// The same for a phone that shows this party now. If it shows words before the name, it is told in any
-    /// case, so that they do not stay when they hold no longer.
+    /// Like `connected_party`, for a phone that currently displays `current`. A displayed prefix always forces an
+    /// update, so that it cannot go stale.
     pub fn connected_party_update(
         &self,
         told: Option<&PresentedParty>,
@@ -128,7 +124,7 @@ impl State {
         let other = other.filter(|_| is_of_house)?;
         let party = self.party_shown(call, other);
         let customer = customer_as(call, &party);
-        // A number outside stays as it was dialled: phones keep it to dial it again.
+        // Keep an external number as dialled, because phones store it for redial.
         let is_outside = matches!(other.role, LegRole::Trunk(..));
         let is_dialled = is_outside && call.transfers.is_empty() && call.is_served_leg(leg);
         if is_dialled && customer.is_none() && !is_needed {
@@ -146,26 +142,26 @@ impl State {
         })
     }
 
-    /// The party of which another node has told the phone of a leg, before this node took the leg
-    /// up. `None` if the phone may not know it: it talks with nobody, or has only just begun to.
+    /// The connected party that the previous owner sent to a leg's phone before this node resumed the leg. `None` if
+    /// the phone may not have it: it is not connected, or has only just been.
     pub fn connected_party_before_resume(&self, call: &CallRow, leg: &LegRow) -> Option<PresentedParty> {
         let is_old = |at: TimeMs| self.meta.now.since(at) >= limits::PARTY_KNOWN_MS;
         let talks = |one: &Segment| one.to.is_none() && one.is_talk() && is_old(one.from);
-        // In a talk that has moved to another phone, the new phone has only just answered.
+        // If the call has moved to another phone, that phone has only just answered.
         let is_known = leg.answered_at.is_some_and(is_old) && call.segments.iter().any(talks);
         let is_known = is_known && call.peers(leg.id).next().is_some();
         is_known.then(|| self.connected_party(call, leg)).flatten()
     }
 
-    /// The party that phones ring for and queues serve, as phones show it.
+    /// The served party, as presented to phones.
     pub(crate) fn presented_served_party(&self, call: &CallRow) -> Caller {
-        // A party that is asked first sees the one that asks.
+        // A consulted party sees the one who is consulting.
         let asks = call.consulting_leg().and_then(|leg| call.leg(leg));
         let first = asks.or_else(|| call.caller().filter(|leg| call.is_served_leg(leg)));
         first.map_or_else(|| call.from.clone(), |leg| self.party_shown(call, leg))
     }
 
-    /// The party at the far end of a leg, as phones show it.
+    /// The party at the far end of a leg, as presented to phones.
     fn party_shown(&self, call: &CallRow, leg: &LegRow) -> Caller {
         let is_outside = matches!(leg.role, LegRole::Trunk(..));
         let forwarded = leg.forwarded.as_ref().filter(|_| is_outside);
@@ -200,13 +196,13 @@ impl State {
         let from = if beyond { self.served_party(call) } else { self.presented_served_party(call) };
         // The customer of a callback sees the number that was dialled in the first call.
         let own = if dials { &call.to } else { &from.number };
-        // Beyond a trunk, a forwarded call shows the extension that forwards: carriers refuse
-        // numbers that are not the customer's.
+        // On a trunk, a forwarded call presents the forwarding extension, because carriers reject numbers that we do
+        // not own.
         let leg = call.legs.iter().rev().find(|leg| leg.transport_role() == role);
         let forwarder = leg.and_then(|leg| leg.forwarded.as_ref());
         let forwarder = forwarder.map(|forwarded| forwarded.by.to_string());
         let own = forwarder.as_ref().filter(|_| beyond).unwrap_or(own);
-        // The emergency service is told who calls, even if the caller asked to be hidden.
+        // Emergency calls present the caller ID even if it is withheld.
         let shown = dials || call.emergency.is_some() || forwarder.is_some() && beyond;
         let hidden = from.hidden && !shown;
         let LegRole::Trunk(name, _) = role else {
@@ -223,8 +219,8 @@ impl State {
         if let Some(original) = self.original_caller(call, role) {
             return original;
         }
-        // A rule that changes numbers is made for those of the house. For a caller from outside whom
-        // the site sends out again, the far end is shown the number that was dialled.
+        // Rewrite rules are meant for internal numbers, so an external caller who is routed back out is presented as
+        // the number they dialled.
         let is_changed = trunk.is_some_and(|(_, spec)| spec.caller_id.rewrites_numbers());
         let is_routed = call.outside.is_some() || leg.is_some_and(|leg| leg.external.is_some());
         let is_foreign = is_routed && from.e164.is_some() && forwarder.is_none();
@@ -245,7 +241,7 @@ impl State {
         let chosen = call.caller_id.filter(|_| forwarder.is_none()).map(|number| number.to_string());
         PresentedCallerId {
             number: chosen.or(of_campaign).or(callback).unwrap_or(normal),
-            // Names stay in the house.
+            // Names are never sent to a trunk.
             display: String::new(),
             hidden,
         }
@@ -255,13 +251,13 @@ impl State {
 /// The customer of a call, if this party is the customer.
 fn customer_as(call: &CallRow, party: &Caller) -> Option<CustomerId> {
     let trunk = party.trunk.as_ref();
-    // A device of an agent without an extension has a trunk without a name.
+    // An agent's device without an extension has an empty trunk name.
     let is_outside = trunk.is_some_and(|trunk| !trunk.as_str().is_empty());
     let is_customer = is_outside && party.extension.is_none() && !party.hidden;
     call.customer.clone().filter(|_| is_customer)
 }
 
-/// The party that rings for the one at this leg; `None` if several do.
+/// The party that this leg is calling; `None` if several are ringing.
 fn rung_for<'a>(call: &'a CallRow, leg: &LegRow) -> Option<&'a LegRow> {
     let rings = |one: &&LegRow| one.is_live() && one.want == DesiredLegState::Alert && one.id != leg.id;
     let waits = match call.consulting_leg() {

@@ -1,5 +1,5 @@
-//! The two ends of a call as lists name them. The caller and the dialled number of a row never change, but
-//! a party may have left: it has passed the other one on, or somebody else has answered for it.
+//! The two ends of a call as shown in call lists. A row's caller and dialled number never change, but a party can be
+//! replaced, by a transfer or when another party answers.
 
 use strowger_model::call::{CallRow, Caller, LegRole, LegRow};
 use strowger_model::ids::Extension;
@@ -7,30 +7,29 @@ use strowger_model::pbx::transfer::TransferProgress;
 
 use crate::State;
 
-/// The party at one end of a call, or the place for which the other end waits.
+/// The party at one end of a call, or the destination that the other end is waiting for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CallEndpoint {
     /// Its number, or the name of a queue.
     pub number: String,
-    /// The name of its extension, or the one that came with the call; may be empty.
+    /// The extension's name, or the one received with the call; may be empty.
     pub name: String,
-    /// The customer of the call is this party, if the call has one.
+    /// True if this party is the call's customer, if it has one.
     pub is_customer: bool,
-    /// It has answered.
     pub talks: bool,
 }
 
-/// The ends of a call at which somebody else is than when the call began.
+/// The ends of a call whose party has changed since the call began.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ChangedEndpoints {
-    /// The party in the place of the caller.
+    /// The party that replaced the caller.
     pub from: Option<CallEndpoint>,
-    /// The party in the place of the one that was dialled.
+    /// The party that replaced the callee.
     pub to: Option<CallEndpoint>,
 }
 
 impl State {
-    /// The parties that are in a call now instead of its caller and of the dialled party.
+    /// The parties that have replaced a call's original caller and callee.
     pub fn changed_endpoints(&self, call: &CallRow) -> ChangedEndpoints {
         let Some(first) = call.caller() else {
             return ChangedEndpoints::default();
@@ -68,7 +67,7 @@ impl State {
         }
     }
 
-    /// Where a party that was passed on waits, or whose phones ring for it.
+    /// The queue in which a transferred party is waiting, or the number that is ringing for it.
     fn awaited_end(&self, call: &CallRow) -> Option<CallEndpoint> {
         let last = call.last_effective_transfer()?;
         let visit = call.visit.as_ref().filter(|_| call.is_waiting());

@@ -1,4 +1,4 @@
-//! Call control: queries of the state.
+//! Call control queries.
 
 mod alerting;
 pub mod connected_party;
@@ -19,8 +19,8 @@ impl State {
         joined.or_else(|| self.calls.values().find(|call| call.leg(leg).is_some()))
     }
 
-    /// True while a phone still rings for the call in which it was asked before the party of this
-    /// call was passed on. Many phones take no second call then, but a phone that talks there does.
+    /// True while a phone is still ringing for the consultation that preceded this call's transfer. Many phones reject
+    /// a second call while ringing, but accept one once connected.
     pub fn rings_in_consult(&self, call: &CallRow, target: &LegTarget) -> bool {
         let consult = call.transfers.last().and_then(|last| last.consult);
         let consult = consult.and_then(|consult| self.calls.get(&consult));
@@ -31,7 +31,8 @@ impl State {
         rung.any(|own| own.uri == target.uri)
     }
 
-    /// True for the leg of an extension or agent that another party would wait for.
+    /// True if the leg can be redialled after a failover: an established extension or agent leg with another party
+    /// still connected.
     pub fn can_recover_leg(&self, call: &CallRow, leg: &LegRow) -> bool {
         let is_phone = call.is_extension_or_agent(&leg.role);
         let is_other_party = |other: &LegRow| other.id != leg.id && other.is_established() && !other.is_monitor();
@@ -44,13 +45,13 @@ impl State {
             && call.legs.iter().any(is_other_party)
     }
 
-    /// The call that a leg has joined; `None` for a leg that is where it began.
+    /// The call that a leg has moved to; `None` if it is still in its original call.
     pub fn joined_call(&self, leg: LegId) -> Option<CallId> {
         self.joined.get(&leg).copied()
     }
 
-    /// True when the far end of a leg is in another call too. It may be about to connect the other
-    /// parties, so the end of this leg says nothing about theirs before it is committed.
+    /// True if a leg's far end is also in another call. It may be about to complete a transfer, so this leg's end
+    /// implies nothing for the other parties until it is committed.
     pub fn is_in_other_call(&self, call: &CallRow, leg: LegId) -> bool {
         let party = call.leg(leg).map(|leg| self.party_at(call, leg));
         let extension = party.and_then(|party| party.extension);
@@ -62,7 +63,7 @@ impl RowTable<CallRow> {
     /// A tenant's live call.
     ///
     /// # Errors
-    /// `NotFound`. For another tenant's call, the answer is the same as for a call that never existed.
+    /// `NotFound`. Another tenant's call is indistinguishable from one that never existed.
     pub fn of_tenant(&self, tenant: &TenantId, id: CallId) -> Result<&CallRow, Rejection> {
         let call = self.get(&id).filter(|call| call.tenant == *tenant);
         call.ok_or_else(|| Rejection::NotFound(id.to_string()))

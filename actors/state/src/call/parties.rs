@@ -1,4 +1,4 @@
-//! The parties of a call: the one that is served, and the one at the far end of each leg.
+//! The parties of a call: the served party, and the far end of each leg.
 
 use strowger_model::call::{CallRow, Caller, LegRole, LegRow};
 use strowger_model::ids::{CallId, Extension, TenantId, TenantKey, TrunkName};
@@ -6,7 +6,7 @@ use strowger_model::ids::{CallId, Extension, TenantId, TenantKey, TrunkName};
 use crate::State;
 
 impl State {
-    /// The party at the far end of a leg, with its rights to dial.
+    /// The party at the far end of a leg, which determines its dialling permissions.
     pub fn party_at(&self, call: &CallRow, leg: &LegRow) -> Caller {
         let over = |number: &str, trunk: TrunkName| Caller {
             number: number.to_owned(),
@@ -38,42 +38,41 @@ impl State {
                 let row = self.agents.get(&(call.tenant.clone(), agent.clone()));
                 match row.and_then(|row| row.extension.clone()) {
                     Some(extension) => Caller::from_extension(extension),
-                    // A device without an extension reaches what a trunk reaches: the house.
+                    // A device without an extension has a trunk's permissions: internal destinations only.
                     None => over(agent.as_str(), TrunkName::from("")),
                 }
             }
         }
     }
 
-    /// The party that phones ring for and queues serve.
+    /// The party on whose behalf phones ring and queues route.
     pub fn served_party(&self, call: &CallRow) -> Caller {
         let first = call.caller().filter(|leg| call.is_served_leg(leg));
         first.map_or_else(|| call.from.clone(), |leg| self.party_at(call, leg))
     }
 
-    /// True for an extension that is a device known by its address alone.
+    /// True for an extension with a static contact, identified only by its address.
     pub fn is_fixed_device(&self, key: &TenantKey<Extension>) -> bool {
         let site = self.site(&key.0);
         let spec = site.and_then(|site| site.extensions.get(&key.1));
         spec.is_some_and(|spec| spec.contact.is_some())
     }
 
-    /// The extension of a party, if it stands for one person. A fixed device may be another exchange with many.
+    /// A party's extension, if it identifies one person. A fixed device may be another PBX with many users.
     pub fn personal_extension(&self, tenant: &TenantId, party: &Caller) -> Option<Extension> {
         let key = (tenant.clone(), party.extension.clone()?);
         (!self.is_fixed_device(&key)).then_some(key.1)
     }
 
-    /// True if the first party of a call can be sent to a menu, flow or mailbox. An agent cannot: it may
-    /// lead to a queue, and agents do not wait for agents.
+    /// True if a call's first party can be sent to a menu, flow or mailbox. An agent cannot, because it may lead to a
+    /// queue, where agents must not wait.
     pub fn can_enter_ivr(&self, id: CallId) -> bool {
         let first = self.calls.get(&id).and_then(CallRow::caller);
         first.is_some_and(|first| !matches!(first.role, LegRole::Agent(_)))
     }
 }
 
-/// The number of a party as look-ups get it: with country code, or an extension. `None` if it is not proven, or the
-/// party hides it.
+/// A party's number for lookups: E.164, or an extension. `None` if it is unauthenticated or withheld.
 pub fn lookup_number(party: Caller) -> Option<String> {
     if !party.is_authenticated() || party.hidden {
         return None;

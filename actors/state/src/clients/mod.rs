@@ -1,4 +1,4 @@
-//! Clients: queries of the state.
+//! Client queries.
 
 mod attribution;
 mod quotas;

@@ -14,7 +14,7 @@ use strowger_model::site::FailoverMode;
 
 use crate::State;
 
-/// The addresses without a holder, in the order in which they get one.
+/// The addresses without a holder, in assignment order.
 pub fn unheld(addresses: &BTreeMap<IpAddr, AddressRow>) -> Vec<IpAddr> {
     let rows = addresses.values().filter(|row| row.holder.is_none());
     let mut rows: Vec<(u32, IpAddr)> = rows.map(|row| (row.place, row.address)).collect();
@@ -23,8 +23,8 @@ pub fn unheld(addresses: &BTreeMap<IpAddr, AddressRow>) -> Vec<IpAddr> {
 }
 
 impl State {
-    /// The calls that `heir` would get if `node` were declared down now, and where each would go on.
-    /// This decides nothing: it lets a node get ready while the others still find out.
+    /// The calls that `successor` would take over if `node` were declared down now, each with its new anchor. It
+    /// changes nothing: it lets a node pre-warm while the failure is still being detected.
     pub fn failover_plan(&self, node: NodeId, heir: NodeId) -> Vec<(CallId, Anchor)> {
         let addresses = self.addresses_without(node);
         let anchor = |call: &CallRow| {
@@ -39,7 +39,7 @@ impl State {
         calls.filter(|(_, (.., holder))| *holder == heir).collect()
     }
 
-    /// The addresses as `State::assign_addresses` would leave them after the death of a node.
+    /// The addresses as `State::assign_addresses` would leave them after a node failure.
     fn addresses_without(&self, node: NodeId) -> BTreeMap<IpAddr, AddressRow> {
         let (mut nodes, mut addresses) = ((*self.nodes).clone(), (*self.addresses).clone());
         if let Some(failed) = nodes.get_mut(&node) {
@@ -59,21 +59,21 @@ impl State {
         addresses
     }
 
-    /// True for calls that go on at another address when their node dies or is drained,
-    /// because the nodes cannot have each other's.
+    /// True if a call moves to another address when its node fails or drains, because nodes cannot take over each
+    /// other's addresses.
     pub fn leaves_address(&self, call: &CallRow) -> bool {
         let site = self.site(&call.tenant);
         site.is_some_and(|site| site.takeover == FailoverMode::Reinvite)
     }
 
-    /// True when a site says that nodes may be unable to have this address.
+    /// True if a site declares that nodes may be unable to take over this address.
     pub fn may_be_barred(&self, address: IpAddr) -> bool {
         let mut sites = self.sites.values().map(|row| &row.site);
         sites.any(|site| site.takeover == FailoverMode::Reinvite && site.service_addresses.contains(&address))
     }
 
-    /// True if far ends surely reach a node at this address. Where nodes cannot have each other's
-    /// addresses, the next holder of a dead node's address says within seconds that it cannot have it.
+    /// True if far ends are known to reach a node at this address. Where addresses cannot move, the next holder of a
+    /// dead node's address reports within seconds that it cannot take it over.
     pub fn is_address_reachable(&self, address: IpAddr) -> bool {
         let row = self.addresses.get(&address);
         let row = row.filter(|row| row.holder.is_some() && row.trouble.is_none());
@@ -82,8 +82,8 @@ impl State {
         })
     }
 
-    /// An address that another node than this one holds, which is up and stays: for each call
-    /// always the same, and for many calls each in turn.
+    /// An address held by another node that is up and not draining. The choice is stable for each call, and spreads
+    /// calls evenly.
     pub fn anchor_elsewhere(&self, id: CallId, than: NodeId) -> Option<Anchor> {
         let other = |holder: &NodeId| self.nodes.get(holder).filter(|_| *holder != than);
         let held = self.addresses.values().filter(|row| row.follows.is_none());
@@ -113,11 +113,10 @@ impl State {
         held.get(turn.checked_rem(held.len())?).copied()
     }
 
-    /// The node that tells the far end of an orphaned leg that its call is over, and the address
-    /// from which it does.
+    /// The node that hangs up an orphaned leg, and the address it sends from.
     pub fn orphaned_leg_owner(&self, row: &OrphanedLegRow) -> Option<(NodeId, IpAddr)> {
         if let Some(call) = self.calls.get(&row.call) {
-            // The owner rings the same parties anew, and first ends the old ringing.
+            // The owner rings the same parties again, and must first cancel the old attempt.
             return Some((call.owner, call.address));
         }
         let holder = self.holder(row.address);

@@ -9,8 +9,8 @@ use strowger_model::site::{FailoverMode, Site};
 use crate::State;
 
 impl State {
-    /// True while a majority of the nodes has room for new work on its disk. Every node writes
-    /// all of it, so without a majority the exchange would come to a stand.
+    /// True while a majority of nodes has disk space for new work. Every node writes everything, so without a majority
+    /// the cluster would stall.
     pub fn has_disk_quorum(&self) -> bool {
         let full = |disk: DiskStatus| disk == DiskStatus::Full;
         let full = self.nodes.values().filter(|node| full(node.host.disk));
@@ -22,7 +22,7 @@ impl State {
         named.find_map(|address| self.address_error_in(site, *address))
     }
 
-    /// Why this site may not name this service address, routed or not.
+    /// Why this service address, routed or not, is invalid for the site.
     pub fn address_error_in(&self, site: &Site, address: IpAddr) -> Option<String> {
         if !site.is_routed(address) {
             return self.service_address_error(address, site.takeover);
@@ -69,12 +69,11 @@ impl State {
         Some(format!("{address} lies in no network of the nodes ({})", known.join(", ")))
     }
 
-    /// Why no machine can have this address, in words: in a network of the nodes it stands for the
-    /// network itself, or for all of its machines.
+    /// An error if the address is the network or broadcast address of one of the nodes' subnets.
     fn of_no_machine(&self, address: IpAddr) -> Option<String> {
         let mut networks = self.nodes.values().flat_map(|node| &node.host.networks);
         networks.find_map(|network| {
-            // The two addresses of a /31 are those of machines (RFC 3021).
+            // Both addresses of a /31 are host addresses (RFC 3021).
             let has_both = network.prefix_len() + 1 < network.max_prefix_len();
             let what = if !has_both || address.is_ipv6() {
                 return None;
@@ -90,14 +89,13 @@ impl State {
         })
     }
 
-    /// True for 127.0.0.0/8: every machine has all of it, unless it is used on a wire.
+    /// True for 127.0.0.0/8, which every host has locally, unless a node uses it on a real network.
     fn is_everybodys(&self, address: IpAddr) -> bool {
         let mut networks = self.nodes.values().flat_map(|node| &node.host.networks);
         address.is_loopback() && !networks.any(|network| network.contains(&address))
     }
 
-    /// Why no node may have this address as its own, in words: it is a service address, which
-    /// another machine has or will have.
+    /// An error if a node's address is also a service address, which can move to another host.
     pub fn node_address_conflict(&self, address: IpAddr) -> Option<String> {
         let moves = |site: &Site| site.takeover == FailoverMode::Address && site.service_addresses.contains(&address);
         let taken = !self.is_everybodys(address) && self.sites.values().any(|row| moves(&row.site));

@@ -1,4 +1,4 @@
-//! Cluster: queries of the state.
+//! Cluster queries.
 
 pub mod failover;
 mod hosts;
@@ -55,7 +55,7 @@ impl State {
         calls.filter(move |call| self.moves_call(address, call) && !call.is_over())
     }
 
-    /// The feature level every node reads, dead ones included: they may come back.
+    /// The highest feature level that every node supports, including dead nodes, since they may come back.
     pub fn supported_level(&self) -> Option<u32> {
         self.nodes.values().map(|node| node.level).min()
     }

@@ -18,7 +18,7 @@ impl State {
         self.addresses.values().any(|row| row.network() > 0)
     }
 
-    /// The address that anchors new calls to this one: its lead, unless they are apart.
+    /// The address that anchors new calls to this one: its lead, unless they fail over separately.
     pub fn primary_address(&self, address: IpAddr) -> IpAddr {
         let Some(row) = self.addresses.get(&address) else {
             return address;
@@ -27,7 +27,7 @@ impl State {
         if row.membership.is_none() || self.moves_with(address, lead) { lead } else { address }
     }
 
-    /// The address whose moves take the calls at this one along. Regrouping leaves calls anchored at followers.
+    /// The address whose failover moves the calls at this one. Regrouping leaves calls anchored at followers.
     pub fn placement_lead(&self, address: IpAddr) -> IpAddr {
         let row = self.addresses.get(&address);
         row.and_then(|row| row.membership.and(row.follows)).unwrap_or(address)

@@ -35,7 +35,7 @@ impl State {
         hours.is_none_or(|hours| self.is_open(tenant, hours))
     }
 
-    /// True if an agent is at work who could get the account's conversations.
+    /// True if a working agent is eligible for the account's conversations.
     pub fn account_is_staffed(&self, tenant: &TenantId, account: &AccountId) -> bool {
         let spec = self.account_spec(tenant, account);
         spec.is_some_and(|spec| self.lane_is_staffed(&(tenant.clone(), spec.queue.clone()), account.medium()))
@@ -55,7 +55,7 @@ impl State {
         self.conversation_index.lines.get(&(queue.clone(), medium)).map_or(0, WaitingLine::len)
     }
 
-    /// The position of a conversation among them, from 1.
+    /// A conversation's 1-based position in its queue and channel.
     pub fn conversation_position(&self, row: &ConversationRow) -> Option<u64> {
         let (visit, queue) = (row.queue_entry()?, (row.tenant.clone(), row.queue.clone()));
         let claim = priority_factors(visit, self.queue_spec(&queue)?);
@@ -63,7 +63,7 @@ impl State {
         u64::try_from(line.count_ahead(visit.priority, &claim, self.meta.now) + 1).ok()
     }
 
-    /// Why a conversation is not offered to anybody, as the API names it.
+    /// A conversation's wait reason, as the API names it.
     pub fn conversation_wait_reason(&self, row: &ConversationRow) -> Option<&'static str> {
         if row.phase == ConversationPhase::Deferred {
             return Some(if self.account_is_open(&row.tenant, &row.account) { "no_queue" } else { "closed_hours" });
@@ -104,7 +104,7 @@ impl State {
             && matches!(agent.voice_state(self.stored_phone_state(agent)), AgentState::Ready | AgentState::NoPhone)
     }
 
-    /// An agent as a lane sees them; `None` unless at work on that channel.
+    /// An agent's presence in a channel's pools; `None` unless working on that channel.
     pub fn lane_presence(&self, key: &TenantKey<AgentId>, medium: Medium) -> Option<PoolPresence> {
         let (agent, spec) = (self.agents.get(key)?, self.agent_spec(key)?);
         let (inbox, capacity) = (&agent.inbox, spec.capacity_for(medium));
@@ -153,7 +153,8 @@ impl State {
         index
     }
 
-    /// Conversations and their agents name each other, and a restart would derive the same indexes.
+    /// Checks that conversations and their agents refer to each other, and that a restart would derive the same
+    /// indexes.
     pub(crate) fn check_conversations(&self, broken: &mut Vec<String>) {
         let held: BTreeSet<_> = self.conversations.values().filter_map(|row| Some((row.assignee()?, row.id))).collect();
         let slots = self.agents.values().flat_map(|agent| agent.inbox.slots.keys().map(move |id| (&agent.id, *id)));

@@ -1,4 +1,4 @@
-//! Conversations: queries of the state.
+//! Conversation queries.
 
 mod lanes;
 

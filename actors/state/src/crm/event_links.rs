@@ -1,4 +1,4 @@
-//! The customers whom an event is about. Relatives share a number, so the number alone does not tell.
+//! Attributes events to customers. Relatives share a number, so the number alone is not enough.
 
 use strowger_model::call::cdr::read_cdr;
 use strowger_model::conversation::read::conversation;
@@ -28,7 +28,7 @@ impl SubjectScanner<'_> {
         (is_mention && !self.is_others_event(rows, &event)).then_some(event)
     }
 
-    /// True for a row that logs a contact which is linked to no other customer.
+    /// True for a row that logs a contact that is not linked to another customer.
     pub(super) fn logs_unlinked_contact(&self, rows: &dyn RowsRead, table: Table, value: &[u8]) -> bool {
         match table {
             Table::Spending => true,
@@ -48,7 +48,7 @@ impl SubjectScanner<'_> {
         }
     }
 
-    /// The customer that a link leads to, unless that is the person or was deleted.
+    /// The linked customer, unless it is the data subject or was deleted.
     pub(super) fn other_customer(&self, rows: &dyn RowsRead, link: Option<CustomerId>) -> Option<Customer> {
         let id = link.filter(|id| !self.person.is_customer(Some(id)))?;
         read_customer(rows, self.tenant, &canonical_id(rows, self.tenant, id))

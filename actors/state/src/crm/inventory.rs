@@ -24,7 +24,7 @@ pub struct ErasurePreview {
 }
 
 impl SubjectScanner<'_> {
-    /// The rows of a table that the person may see: their own, or those that mention them if rows are nobody's.
+    /// The rows of a table that the person may see: their own or, if its rows have no owner, those that mention them.
     pub fn disclosed_rows(&self, rows: &dyn RowsRead, table: Table, limit: usize) -> Vec<Vec<u8>> {
         let declared = tables::declaration(table);
         let is_mention = match declared.personal_data() {

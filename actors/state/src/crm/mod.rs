@@ -1,4 +1,4 @@
-//! CRM: queries of the state.
+//! CRM queries.
 
 pub mod event_links;
 mod inventory;
@@ -18,22 +18,22 @@ use strowger_model::time::TimeMs;
 
 use crate::State;
 
-/// Cases that the command being applied has to look at.
+/// Case work deferred to the end of the current command.
 #[derive(Debug, Default)]
 pub struct PendingCaseWork {
-    /// Kinds of which the date of a case has come.
+    /// Case kinds with a case that has fallen due.
     pub due: BTreeSet<TenantKey<KindName>>,
-    /// Owners who have left the site.
+    /// Owners that were removed from the site.
     pub left: BTreeSet<TenantKey<CaseOwner>>,
     /// Outcomes that open a case: the call, the agent, and the kind.
     pub wanted: Vec<(TenantId, CallId, Option<AgentId>, KindName)>,
-    /// Calls whose customer has become known.
+    /// Calls whose customer has just been identified.
     pub introduced: Vec<(TenantId, CallId, CustomerId)>,
-    /// Cases for which an agent has talked with the customer, and when that call began.
+    /// Cases whose customer has spoken to an agent, with the start of that call.
     pub called: Vec<(TenantId, CaseId, TimeMs)>,
-    /// Agents who have begun to write about a talk, and may have left it.
+    /// Agents with a wrap-up draft who may have left its call.
     pub drafts: BTreeSet<TenantKey<AgentId>>,
-    /// Agents who have left the site, with what they had begun to write.
+    /// The drafts of agents who were removed from the site.
     pub left_behind: Vec<(TenantKey<AgentId>, Box<WrapUpDraft>)>,
 }
 
@@ -50,22 +50,22 @@ pub struct TriggeredActions {
 /// The calls that an entry has touched.
 #[derive(Debug, Default)]
 pub struct PendingCrmCalls {
-    /// Calls that have arrived or have come to a queue, with the number outside that is called.
+    /// Calls that have arrived or entered a queue, with the external number dialled, if any.
     pub callers: Vec<(CallId, Option<E164>)>,
-    /// Calls that are held back for the answer no longer.
+    /// Calls that no longer wait for a lookup response.
     pub released: Vec<CallId>,
-    /// Calls of which an agent has ended wrap-up.
+    /// Calls whose wrap-up has ended.
     pub wrapped_up: Vec<CallId>,
-    /// Records of the entry that were looked at.
+    /// The number of this entry's CDRs already processed.
     pub records: usize,
 }
 
 impl State {
-    /// True while a call with the person goes on that had begun before somebody asked for the erasure, or its far
-    /// end is still to be told that it is over. The erasure waits for that.
+    /// True while the erasure must wait for a call with the person that predates the request: it is still live, or has
+    /// an orphaned leg.
     ///
     /// From level 3, later calls count too until the customer is deleted. They are linked to the customer, and would
-    /// write their CDRs after the search.
+    /// write their CDRs after the scan.
     pub fn is_erasure_blocked(&self, row: &ErasureRow) -> bool {
         let Some(person) = &row.person else {
             return false;
@@ -85,28 +85,28 @@ impl State {
     }
 }
 
-/// The reason of an entry that comes from a customer's do-not-call field.
+/// The reason on a DNC entry that comes from a customer's do-not-call field.
 pub const FLAGGED: &str = "customer is marked do-not-call";
 
-/// An answer to an offer that is to be noted on the customer.
+/// A response to an offer, to be recorded on the customer.
 #[derive(Debug)]
 pub struct Answered {
     pub offered: LastOffer,
-    /// The answer that stood about the same talk before.
+    /// The earlier response for the same call, which this one replaces.
     pub before: Option<OfferResult>,
 }
 
 /// The customers that an entry has touched.
 #[derive(Debug, Default)]
 pub struct DirtyCustomers {
-    /// Customers who are to be sorted, with the offers that they have answered.
+    /// Customers to re-segment, with their offer responses.
     pub customers: BTreeMap<TenantKey<CustomerId>, Vec<Answered>>,
-    /// By how much the numbers of each client company have changed.
+    /// The changes to each client's counts.
     pub counts: BTreeMap<(TenantId, Option<ClientName>), ProfileCounts>,
-    /// An import has touched them. It is one event, and not one for each customer.
+    /// They were changed by an import, which emits one event rather than one per customer.
     pub by_import: bool,
-    /// Calls that have begun because somebody is called back.
+    /// Callback calls that have started.
     pub called_back: Vec<CallId>,
-    /// Tenants whose customers are sorted by other rules from now on.
+    /// Tenants whose segmentation rules have changed.
     pub other_rules: Vec<TenantId>,
 }

@@ -49,7 +49,7 @@ impl SubjectScanner<'_> {
             && person.covers_client(|| client.clone())
     }
 
-    /// The decision of feature levels 1 and 2.
+    /// The ownership rule of feature levels 1 and 2.
     fn is_subject_when_sealed(&self, rows: &dyn RowsRead, table: Table, row: &SubjectIdentity) -> bool {
         let (tenant, person) = (self.tenant, self.person);
         let has_number = |number: &String| match table {

@@ -1,4 +1,4 @@
-//! A person in somebody else's e-mail conversation: in copy, or as the recipient of a forward.
+//! A participant in another customer's e-mail conversation, on Cc or as the recipient of a forward.
 
 use std::ops::Range;
 
@@ -11,7 +11,7 @@ use strowger_model::scan::scan_all;
 use super::personal_data::{ErasureAction, SubjectScanner};
 use crate::tables::Context;
 
-/// A message of another person's conversation that somebody wrote or received.
+/// A message that the person sent or received in another customer's conversation.
 pub struct Participation {
     pub message: Message,
     pub address: String,
@@ -35,7 +35,7 @@ impl SubjectScanner<'_> {
         found.take(limit).collect()
     }
 
-    /// A participant's own messages lose their content, and all others the participant's address.
+    /// Erases the content of the participant's own messages, and their address from all others.
     pub(crate) fn scan_message(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
         self.redact_texts(value, self.without_participant(at.rows, value))
     }
@@ -59,7 +59,8 @@ impl SubjectScanner<'_> {
         Some(encode_row(&message))
     }
 
-    /// The person's addresses, except that of the conversation's customer: its row decides whose it is.
+    /// The person's addresses, except that of the conversation's customer, whose ownership the conversation row
+    /// decides.
     fn participant_addresses(&self, rows: &dyn RowsRead, message: &Message) -> Vec<String> {
         let row = read::conversation(rows, message.id.conversation).filter(|row| row.tenant == *self.tenant);
         let is_other = |own: &&String| row.as_ref().is_some_and(|row| !row.is_customer_address(own));
@@ -67,14 +68,15 @@ impl SubjectScanner<'_> {
     }
 }
 
-/// The e-mail addresses in a text, as an erasure sees them.
+/// The e-mail addresses that an erasure would detect in a text.
 pub fn mentioned_addresses(text: &str) -> impl Iterator<Item = &str> {
     address_spans(text).filter_map(move |span| text.get(span))
 }
 
 /// The byte ranges of the e-mail addresses in a text.
 pub fn address_spans(text: &str) -> impl Iterator<Item = Range<usize>> {
-    // Chinese sets no space around an address, unless the address is itself Chinese.
+    // Chinese text has no spaces around an address, so split at CJK characters, unless the address itself contains
+    // them.
     let is_cjk = |sign: char| sign >= '\u{2e80}';
     let splits_at_cjk =
         !text.split_once('@').is_some_and(|(local, domain)| local.ends_with(is_cjk) || domain.starts_with(is_cjk));

@@ -1,6 +1,7 @@
-//! What an erasure does with each kind of row. The table declarations choose among these rules.
+//! The erasure rules for each row type, which the table declarations select.
 //!
-//! Finding and erasing are one function ([`SubjectScanner::action_for`]): a row in which nothing is left is one that it lets stay.
+//! One function both finds and erases ([`SubjectScanner::action_for`]), so a row is clean exactly when it returns no
+//! change.
 
 use strowger_model::acd::abandoned::is_same_number;
 use strowger_model::acd::agent::AgentRow;
@@ -32,19 +33,19 @@ use crate::tables::calls::{CDR, RECORDING};
 use crate::tables::crm::CASE;
 use crate::tables::{self, AnyTable, Context};
 
-/// Digits at the end of a number by which rows are told apart that surely do not have it.
+/// The number of trailing digits used to prefilter rows by phone number.
 const LAST_DIGITS: usize = 7;
-/// Of a number, the beginning that says a price stays only if it lacks at least so many digits.
+/// A number's rate prefix is retained only if it omits at least this many digits.
 const DIGITS_GONE: usize = 4;
-/// Fields that tell which thing a row is about. They stay even if they look like the number of the person: with another
-/// id it would be another thing.
+/// Identifier fields. They are preserved even if they look like the person's number, since changing one would change
+/// what the row refers to.
 const NAMES: [&str; 8] = ["tenant", "id", "kind", "customer", "client", "owner", "agent", "queue"];
 
-/// The event fields that can quote what somebody wrote.
+/// The event fields that can contain user-supplied text.
 const FREE_TEXT: [&str; 5] = ["text", "what", "error", "why", "reason"];
 
-/// The tables that are searched for a person, in this order: first the records of calls, since others follow from
-/// them, and last the events, among which are those of the search itself.
+/// The tables to scan, in order: CDRs first, because other rows depend on them, and events last, because the scan
+/// itself emits some.
 pub fn searched_tables() -> Vec<Table> {
     let searched = tables::all().filter(|declared| declared.is_searched());
     let mut tables: Vec<Table> = searched.map(|declared| declared.table()).collect();
@@ -58,11 +59,11 @@ pub fn searched_tables() -> Vec<Table> {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ErasureAction {
-    /// It has nothing of the person, or has to be kept.
+    /// The row has no data of the person, or must be retained.
     Stays,
-    /// It is about the person alone.
+    /// The row is only about the person.
     Goes,
-    /// It stays without the person, as this value.
+    /// The row is replaced with this redacted value.
     Becomes(Vec<u8>),
 }
 
@@ -72,7 +73,7 @@ impl From<Option<Vec<u8>>> for ErasureAction {
     }
 }
 
-/// A row about somebody or something else, with other words where `change` says so; `None` if it stays as it is.
+/// Applies `change` to a row's strings, except identifiers; `None` if nothing changes.
 fn in_words(value: &[u8], change: impl Fn(&str) -> Option<String>) -> Option<Vec<u8>> {
     rewrite_strings(value, |field, text| match NAMES.contains(&field) {
         true => None,
@@ -80,7 +81,7 @@ fn in_words(value: &[u8], change: impl Fn(&str) -> Option<String>) -> Option<Vec
     })
 }
 
-/// Looks for a person in rows.
+/// Scans rows for a data subject.
 pub struct SubjectScanner<'a> {
     pub tenant: &'a TenantId,
     site: &'a Site,
@@ -89,17 +90,17 @@ pub struct SubjectScanner<'a> {
     pub own: Vec<String>,
     /// Likewise, the e-mail addresses.
     pub emails: Vec<String>,
-    /// All numbers of the person.
+    /// All of the person's numbers, including shared ones.
     all: Vec<String>,
-    /// Parts of the bytes of a record of a call, one of which is there if it speaks of the person.
+    /// Byte patterns, at least one of which occurs in any CDR that refers to the person.
     parts: Vec<Vec<u8>>,
-    /// The row is outside the request's scope, so only the customer ID is looked for.
+    /// The row is outside the request's scope, so only the customer ID is matched.
     is_foreign: bool,
 }
 
 impl<'a> SubjectScanner<'a> {
     pub fn new(tenant: &'a TenantId, site: &'a Site, person: &'a DataSubject) -> Self {
-        // Somebody may have written a number of the house on a card. Nobody is found by that.
+        // A customer record may contain one of our own numbers, which must not match anyone.
         let is_outside = |number: &String| {
             let numbers = site.numbers.keys().map(String::as_str);
             let mut house = numbers.chain(site.extensions.keys().map(Extension::as_str));
@@ -151,7 +152,7 @@ impl<'a> SubjectScanner<'a> {
         }
     }
 
-    /// The key and its steps stay, so that a late retry cannot create the person again.
+    /// The idempotency key and its steps are retained, so that a late retry cannot recreate the person.
     pub(crate) fn redact_keyed_request(&self, row: &IdempotencyRow) -> Option<IdempotencyRow> {
         let mut redacted = row.clone();
         redacted.drop_personal_payloads();
@@ -167,7 +168,8 @@ impl<'a> SubjectScanner<'a> {
         is_linked.then(|| ConversationRow { customer: None, ..row.clone() })
     }
 
-    /// The search for mentions in a row that is not the person's; `None` if it is the same for all rows.
+    /// A scanner narrowed to the mentions that apply in a row that the person does not own; `None` if no narrowing is
+    /// needed.
     pub(crate) fn narrowed(&self, table: Table, at: &Context<'_>, value: &[u8]) -> Option<Self> {
         let person = self.person;
         if person.client().is_none() && person.claimed().next().is_none() {
@@ -193,7 +195,7 @@ impl<'a> SubjectScanner<'a> {
     pub(crate) fn redact_mentions(&self, text: &str) -> Option<String> {
         self.person.scope.as_ref()?;
         let ids = self.person.ids().map(CustomerId::as_str).map(|id| {
-            // A plain word or number may as well be an agent or an extension.
+            // A plain word or number could also be an agent or an extension.
             let is_ambiguous =
                 id.bytes().all(|byte| byte.is_ascii_digit()) || id.bytes().all(|byte| byte.is_ascii_alphabetic());
             if is_ambiguous { format!("customer {id}") } else { id.to_owned() }
@@ -204,7 +206,7 @@ impl<'a> SubjectScanner<'a> {
         })
     }
 
-    /// The reason for a rejection, which may quote its input.
+    /// Redacts a rejection reason, which may quote its input.
     fn without_quote(&self, text: &str) -> Option<String> {
         self.redact_mentions(text).or_else(|| self.without_name(text, self.without(text)))
     }
@@ -230,12 +232,12 @@ impl<'a> SubjectScanner<'a> {
         }
     }
 
-    /// A segmentation run resumes after its last customer. Without that one it restarts.
+    /// A segmentation run resumes after its last customer, so erasing that customer restarts it.
     pub(crate) fn scan_segmentation(&self, value: &[u8]) -> ErasureAction {
         in_words(value, |text| self.is_customer(text).then(String::new)).into()
     }
 
-    /// So does a campaign's list rule, which lists nobody twice.
+    /// A campaign's customer scan restarts likewise; it never lists a customer twice.
     pub(crate) fn redact_campaign(&self, row: &CampaignRow) -> Option<CampaignRow> {
         let mut row = row.clone();
         let is_changed = self.take_out_customer(&mut row.round.as_mut()?.after);
@@ -245,7 +247,7 @@ impl<'a> SubjectScanner<'a> {
     pub(crate) fn scan_import(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
         match strowger_model::encoding::decode(value).ok() {
             Some(entry) => self.in_journal(at.rows, entry),
-            // The reason why a line was rejected may quote it.
+            // A line's rejection reason may quote it.
             None => in_words(value, |text| self.without_quote(text)).into(),
         }
     }
@@ -286,7 +288,7 @@ impl<'a> SubjectScanner<'a> {
         self.own.iter().any(|own| is_same_number(own, number))
     }
 
-    /// The same for a number in a row that surely is about the person.
+    /// Also matches shared numbers, for a row that is known to be the person's.
     fn has_ever(&self, number: &str) -> bool {
         self.all.iter().any(|own| is_same_number(own, number))
     }
@@ -296,7 +298,7 @@ impl<'a> SubjectScanner<'a> {
         redact_numbers(text, is_own)
     }
 
-    /// A text that has changed already, or not, without the name of the person as well.
+    /// Also redacts the person's name; `changed` is the text as redacted so far.
     fn without_name(&self, text: &str, changed: Option<String>) -> Option<String> {
         let present = changed.as_deref().unwrap_or(text);
         redact_word(present, &self.person.name).filter(|_| !self.is_foreign).or(changed)
@@ -306,11 +308,11 @@ impl<'a> SubjectScanner<'a> {
         self.person.ids().any(|own| own.as_str() == id)
     }
 
-    /// The record of a call: it stays for the sums, as one with nobody.
+    /// Anonymises a CDR, which is retained for statistics and billing.
     pub(crate) fn scan_cdr(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
         let row = CDR.belongs_to(self, at, value).then(|| decode_row::<CdrRow>(value)).flatten();
         let Some(mut row) = row else {
-            // Somebody may have written the number into a note about another call.
+            // The number may appear in a note on another call.
             return in_words(value, |text| self.without(text)).into();
         };
         self.take_out(&mut row);
@@ -320,7 +322,7 @@ impl<'a> SubjectScanner<'a> {
     }
 
     fn take_out(&self, row: &mut CdrRow) {
-        // Any number from which the person has called is one of the person.
+        // Any number that the person called from counts as theirs.
         let outside = row.external_number().to_owned();
         let extension = Extension::from(outside.as_str());
         let is_outside = !row.is_erased && !self.site.extensions.contains_key(&extension);
@@ -328,7 +330,7 @@ impl<'a> SubjectScanner<'a> {
             let is_same = is_outside && !number.is_empty() && outside == number;
             is_same || self.has_ever(number)
         };
-        // A rate of the site may depend on the number that we have called, and a bill on the rate.
+        // Billing depends on the rate, and the rate on the dialled number's prefix.
         let without_end = |role: &mut LegRole| {
             if let LegRole::Trunk(_, number) = role
                 && is_theirs(number)
@@ -354,7 +356,7 @@ impl<'a> SubjectScanner<'a> {
             }
             leg.remote = None;
             leg.sip_call_id.clear();
-            // A leg with a target is one that we have called: it costs something.
+            // Keep the target itself: it marks the leg as outbound, and therefore chargeable.
             if let Some(target) = &mut leg.target {
                 (target.uri, target.flow) = (String::new(), None);
             }
@@ -393,7 +395,7 @@ impl<'a> SubjectScanner<'a> {
         row.is_erased = true;
     }
 
-    /// A case that waits for the person goes. Others may have the number as the one to be called back.
+    /// Deletes the person's own cases. Others may hold the number as their callback number.
     pub(crate) fn scan_case(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
         let Some(mut row) = decode_row::<Case>(value) else {
             return ErasureAction::Stays;
@@ -405,7 +407,7 @@ impl<'a> SubjectScanner<'a> {
         self.redact_texts(value, is_changed.then(|| encode_row(&row)))
     }
 
-    /// A task goes if it is to call the person. Somebody else may have been called at the number before.
+    /// Deletes tasks that call the person. Others may have past attempts to the same number.
     pub(crate) fn scan_task(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
         let Some(mut row) = decode_row::<Task>(value) else {
             return ErasureAction::Stays;
@@ -424,8 +426,8 @@ impl<'a> SubjectScanner<'a> {
         self.redact_texts(value, is_changed.then(|| encode_row(&row)))
     }
 
-    /// An import's change of the person goes. One that overwrote the person with somebody else can no longer be undone.
-    /// That is read from the history, which is searched later.
+    /// Deletes an import's journal entry for the person. An entry that overwrote the person with another customer can
+    /// no longer be undone; that is read from the history, which is scanned later.
     fn in_journal(&self, rows: &(impl RowsRead + ?Sized), mut entry: JournalEntry) -> ErasureAction {
         let is_their_dnc =
             matches!(&entry.change, ImportedChange::Dnc(number, _) if self.has_ever(&number.to_string()));
@@ -450,7 +452,7 @@ impl<'a> SubjectScanner<'a> {
         }
     }
 
-    /// Former versions of things that belong to others now.
+    /// Redacts old versions of objects that now belong to other customers.
     pub(crate) fn scan_version(&self, value: &[u8]) -> ErasureAction {
         let Some(mut row) = decode_row::<Version>(value) else {
             return ErasureAction::Stays;
@@ -467,7 +469,7 @@ impl<'a> SubjectScanner<'a> {
         self.matches_number(&number.to_string())
     }
 
-    /// Takes the person out of the parts of a case that are no texts. True if there was something.
+    /// Removes the person from a case's structured fields. True if anything changed.
     fn take_out_of_case(&self, content: &mut CaseContent) -> bool {
         let number = content.number.take_if(|number| self.has_number(*number));
         let is_customers = self.take_out_customer(&mut content.customer);
@@ -479,14 +481,13 @@ impl<'a> SubjectScanner<'a> {
         taken.is_some()
     }
 
-    /// The fate of a row whose texts may have a number of the person. `changed` is the row without other traces, if it
-    /// had some.
+    /// Redacts the person's numbers from a row's texts. `changed` is the row as redacted so far, if at all.
     pub(crate) fn redact_texts(&self, value: &[u8], changed: Option<Vec<u8>>) -> ErasureAction {
         let present = changed.as_deref().unwrap_or(value);
         in_words(present, |text| self.without(text)).or(changed).into()
     }
 
-    /// The beginning of a number, as far as a rate of the site needs it.
+    /// Truncates a number to the prefix that selects its rate.
     fn priced(&self, number: &str) -> String {
         let whole = self.site.normalize_number(number);
         let rates = self.site.tariff.rates.iter();
@@ -496,8 +497,7 @@ impl<'a> SubjectScanner<'a> {
         best.map(|rate| rate.prefix.clone()).unwrap_or_default()
     }
 
-    /// A recording goes with its call, unless somebody has to keep it. That may be words that the caller has spoken for
-    /// a flow.
+    /// A recording, including one made by an IVR flow, is erased with its call unless it is on legal hold.
     pub(crate) fn scan_recording(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
         let Some(row) = decode_row::<RecordingRow>(value) else {
             return ErasureAction::Stays;
@@ -507,9 +507,9 @@ impl<'a> SubjectScanner<'a> {
         }
         let is_theirs = match read_cdr(at.rows, row.call) {
             Some(record) => record.is_erased,
-            // Its mailbox row has the link to a customer, and decides.
+            // Its voicemail row holds the customer link, and determines ownership.
             None if row.is_message && self.person.is_unlinked() => false,
-            // The record was deleted by its age.
+            // The CDR has expired.
             None => RECORDING.is_owned_by(self, at, &row),
         };
         if is_theirs && row.tenant == *self.tenant {
@@ -518,7 +518,8 @@ impl<'a> SubjectScanner<'a> {
         in_words(value, |text| self.without(text)).into()
     }
 
-    /// The person's own transcripts go with their recordings. Others lose the number, unless they are on legal hold.
+    /// The person's own transcripts are deleted with their recordings. Others have the number redacted, unless they are
+    /// on legal hold.
     pub(crate) fn scan_transcript(&self, at: &Context<'_>, value: &[u8]) -> ErasureAction {
         let recording = || {
             let id = decode_row::<strowger_model::transcript::TranscriptRow>(value)?.recording;
@@ -596,7 +597,7 @@ impl<'a> SubjectScanner<'a> {
         ErasureAction::from(Some(erased).filter(|erased| erased != value))
     }
 
-    /// The audit trail still says what was done, when and by whom.
+    /// Redacts an audit entry, preserving the action, time and actor.
     pub(crate) fn scan_audit(&self, value: &[u8]) -> ErasureAction {
         let Some(mut row) = decode_row::<AuditRow>(value) else {
             return ErasureAction::Stays;
@@ -604,7 +605,7 @@ impl<'a> SubjectScanner<'a> {
         let redact = |text: String| self.redact_mentions(&text).unwrap_or(text);
         row.refused = row.refused.map(redact);
         row.reason = row.reason.map(redact);
-        // Other things, such as queues and agents, may have the same id or name.
+        // Other objects, such as queues and agents, may have the same id or name.
         let is_of_customers = row.what.contains("customer");
         let texts = [Some(&mut row.on), row.refused.as_mut(), row.reason.as_mut()];
         for text in texts.into_iter().flatten() {

@@ -1,4 +1,4 @@
-//! Agent desktop: queries of the state.
+//! Agent desktop queries.
 
 mod outcomes;
 
@@ -8,8 +8,7 @@ use strowger_model::call::{CallRow, LegRow};
 use crate::State;
 
 impl State {
-    /// The call in which an agent is, or that rings for the agent. One of a queue comes first, then a talk,
-    /// then the newest.
+    /// An agent's current or ringing call. It prefers a queue call, then an answered one, then the newest.
     pub fn current_call_of(&self, agent: &AgentRow) -> Option<&CallRow> {
         if let AgentActivity::Offered(call) | AgentActivity::Talking(call) = &agent.activity {
             return self.calls.get(call);

@@ -10,7 +10,8 @@ use strowger_model::security::access::Role;
 use crate::State;
 
 impl State {
-    /// The campaign task on which an agent works: as its caller, or as a receiver unless the call came through `queue`.
+    /// The campaign task that an agent handles: as its calling agent, or as a transfer target unless the call came
+    /// through `queue`.
     pub fn task_handled_by<'c>(
         &self,
         call: &'c CallRow,
@@ -39,7 +40,7 @@ impl State {
         Err(Rejection::FieldsMissing(missing.join(", ")))
     }
 
-    /// True for an agent who is in a call, whose last talk was there, or whom nobody has answered there just now.
+    /// True if this is the agent's live call, last answered call or last unanswered outbound call.
     pub fn is_agents_call(&self, key: &TenantKey<AgentId>, id: CallId) -> bool {
         let Some(agent) = self.agents.get(key) else {
             return false;

@@ -1,4 +1,4 @@
-//! Emergency calls: queries of the state.
+//! Emergency call queries.
 
 mod callback;
 pub mod survivability;
@@ -9,9 +9,8 @@ use strowger_model::limits;
 use crate::State;
 
 impl State {
-    /// True for the oldest live emergency calls of an extension, or of all callers over a trunk:
-    /// [`limits::EMERGENCY_CALLS`] of them get the last ports of an address, may end other calls, and are not ended
-    /// for others.
+    /// True for the oldest [`limits::EMERGENCY_CALLS`] live emergency calls of an extension or trunk. They may use an
+    /// address's reserved ports and pre-empt other calls, and are never pre-empted.
     pub fn has_emergency_precedence(&self, call: &CallRow) -> bool {
         let is_same_line = |other: &CallRow| {
             other.tenant == call.tenant

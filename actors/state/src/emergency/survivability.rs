@@ -14,8 +14,8 @@ use strowger_model::time::TimeMs;
 use crate::State;
 use crate::table::StateRow;
 
-/// Log indexes from here on belong to private copies. Ids contain their index, so they never collide with
-/// replicated ones.
+/// Log indexes from here on belong to a node's local survivability state. Ids contain their index, so they never
+/// collide with replicated ones.
 pub const LOCAL_INDEX: u64 = 1 << 47;
 
 impl State {
@@ -25,7 +25,7 @@ impl State {
         sites.any(|site| !site.emergency.is_empty() && !site.trunks.is_empty())
     }
 
-    /// The rows of a private copy: this node alone, with the addresses that it holds, and no calls.
+    /// The rows of the local survivability state: this node alone, with the addresses that it holds, and no calls.
     pub fn survivability_rows(&self, node: NodeId) -> Vec<(Table, Row)> {
         fn stored<R: StateRow>(row: &R) -> (Table, Row) {
             (R::TABLE, (row.stored_key(), encode_row(row)))

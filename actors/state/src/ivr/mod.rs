@@ -1,4 +1,4 @@
-//! IVR: queries of the state.
+//! IVR queries.
 
 mod secure_dtmf;
 
@@ -9,13 +9,13 @@ use strowger_model::ivr::flow::ExpectedInput;
 use crate::State;
 
 impl State {
-    /// The keys that the caller can press now in a menu, flow or mailbox, or a party that types secret digits.
+    /// The DTMF input currently expected by a menu, flow, mailbox or secure capture.
     pub fn expected_input(&self, call: &CallRow) -> Option<ExpectedInput> {
         let Some(guided) = call.ivr() else {
             let secret = self.expected_secure_dtmf(call);
             return secret.or_else(|| self.mailbox_expects(call));
         };
-        // DTMF goes to the bot, even if the flow has changed.
+        // DTMF is sent to the bot, even if the flow has changed.
         if guided.bot.is_some() {
             return Some(ExpectedInput::Only(None));
         }

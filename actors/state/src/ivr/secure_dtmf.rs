@@ -16,7 +16,7 @@ impl State {
         self.site(&call.tenant)?.workplace.secrets.get(name)
     }
 
-    /// The secret digits that a party of a talk types now. `None` if none does.
+    /// The expected input of a secure DTMF capture; `None` if none is active.
     pub(crate) fn expected_secure_dtmf(&self, call: &CallRow) -> Option<ExpectedInput> {
         let confiding = call.confiding()?;
         let Some(spec) = self.secret_spec(call, &confiding.secret) else {
@@ -34,18 +34,18 @@ impl State {
         }))
     }
 
-    /// True if the far end of a leg can ask the party with whom it talks for secret digits: somebody of the house.
+    /// True if this leg is an internal party that can request secure DTMF entry from its peer.
     pub fn can_request_secure_dtmf(&self, call: &CallRow, leg: LegId) -> bool {
         let is_talk = matches!(call.stage, Stage::Bridged(_)) && call.whisper_leg().is_none();
         let is_ours = call.leg(leg).is_some_and(|leg| call.is_extension_or_agent(&leg.role));
-        // A hold by command ends by itself, and one of a phone only there.
+        // An API hold is released automatically; a phone's hold can only be released at that phone.
         let is_open = |one: &LegRow| !one.held || one.held_here && one.id == leg;
         let talks = |one: &LegRow| one.answered_at.is_some() && is_open(one);
         let has_other = call.peers(leg).count() == 1 && call.connected_legs().all(talks);
         is_talk && is_ours && has_other && call.emergency.is_none()
     }
 
-    /// The codes with which the phone of a leg asks for secret digits now, or takes the question back.
+    /// The feature codes with which this leg can currently start or cancel a secure DTMF capture.
     pub(crate) fn secure_dtmf_codes(&self, call: &CallRow, leg: LegId) -> Vec<String> {
         let Some(site) = self.site(&call.tenant) else {
             return Vec::new();

@@ -1,4 +1,4 @@
-//! Whether a campaign has room for another task: media CPU, lines, the outbox and its rate.
+//! Admission control for campaign tasks: media CPU, lines, the outbox and the rate limit.
 
 use strowger_model::acd::stages::callback_dial::Anchor;
 use strowger_model::breaker::CallProvider;
@@ -18,7 +18,8 @@ const OVERLOADED: &str = "no node has media CPU to spare (SW0725)";
 const FAILING_BACK: &str = "the service address is failing back to its preferred zone";
 
 impl State {
-    /// Where a campaign call begins. Campaign calls can wait, so a node takes none from its first media CPU alarm on.
+    /// The anchor for a new campaign call. Campaign calls can wait, so a node takes none once it raises a media CPU
+    /// alarm.
     pub fn campaign_anchor(&self) -> Option<Anchor> {
         self.pick_anchor_where(|node| !self.is_media_overloaded(node))
     }
@@ -35,7 +36,7 @@ impl State {
             && self.pick_anchor().is_some()
     }
 
-    /// Why the cluster starts no campaign call at present.
+    /// Why campaign calls are currently paused cluster-wide.
     fn dialer_pause(&self) -> Option<&'static str> {
         if self.meta.failbacks.pauses_dialer() {
             return Some(FAILING_BACK);
@@ -43,7 +44,7 @@ impl State {
         self.lacks_media_cpu().then_some(OVERLOADED)
     }
 
-    /// Refuses a campaign call meanwhile.
+    /// Refuses a campaign call while the dialer is paused.
     pub fn admit_campaign_call(&self) -> Result<(), Rejection> {
         self.dialer_pause().map_or(Ok(()), |why| Err(Rejection::Conflict(why.to_owned())))
     }
@@ -63,13 +64,14 @@ impl State {
         })
     }
 
-    /// When it is worth asking for a campaign's next call again.
+    /// The earliest time at which to request a campaign's next call again.
     pub fn campaign_held_until(&self, key: &TenantKey<CampaignName>) -> TimeMs {
         let hold = self.campaigns.get(key).and_then(|row| row.hold.as_ref());
         hold.map(|hold| hold.until).unwrap_or_default()
     }
 
-    /// The trunk or bot that a voice campaign waits for. An outage of all its trunks shows even if nobody asks for a call.
+    /// The trunk or bot that a voice campaign is waiting for. An outage of all its trunks is reported even if no call
+    /// is requested.
     fn campaign_hold(&self, site: &Site, row: &CampaignRow) -> Option<DialHold> {
         let spec = site.campaign(&row.name).filter(|spec| spec.content.account.is_none())?;
         let mut routed = site.routes.iter().flat_map(|route| &route.trunks);

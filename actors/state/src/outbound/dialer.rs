@@ -11,14 +11,14 @@ use strowger_model::time::TimeMs;
 
 use crate::State;
 
-/// An agent who is to get a task.
+/// An agent who is about to be assigned a task.
 pub struct Taker {
     pub key: TenantKey<AgentId>,
     pub station: TenantKey<Extension>,
 }
 
 impl State {
-    /// Refuses an agent who can take no task now. `call` is the one in which the agent asks, if it is one.
+    /// Checks that an agent can take a task now. `call` is the call through which the agent requested it, if any.
     pub fn task_taker(&self, key: &TenantKey<AgentId>, call: Option<CallId>) -> Result<Taker, Rejection> {
         self.check_signed_in(key)?;
         let agent = self.known_agent(key)?;
@@ -43,7 +43,7 @@ impl State {
         Ok(Taker { key, station })
     }
 
-    /// Callers who wait in the queues of an agent, are offered to nobody, and could be served by this one.
+    /// The number of unoffered callers in an agent's queues whom this agent could serve.
     pub fn waiting_callers_for(&self, key: &TenantKey<AgentId>) -> u64 {
         let site = self.site(&key.0);
         let spec = site.and_then(|site| site.agents.get(&key.1));
@@ -92,7 +92,7 @@ impl State {
         })
     }
 
-    /// Those of them from which the agent may be given a call now.
+    /// The progressive campaigns that may give the agent a call now.
     pub fn dialable_campaigns(&self, agent: &TenantKey<AgentId>) -> Vec<CampaignName> {
         let is_free = self.can_take_task(agent) && self.surplus_calls_for(std::slice::from_ref(agent)).next().is_none();
         let Some(site) = self.site(&agent.0).filter(|_| is_free) else {
@@ -105,7 +105,7 @@ impl State {
     }
 }
 
-/// When the first task of these campaigns is due that this agent could take.
+/// When the earliest task of these campaigns that this agent could take is due.
 pub fn next_task_due(
     rows: &(impl RowsRead + ?Sized),
     (tenant, agent): &TenantKey<AgentId>,

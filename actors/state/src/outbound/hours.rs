@@ -1,4 +1,4 @@
-//! When a campaign may call at all, and when it may call a number.
+//! Campaign calling hours, overall and per number.
 
 use strowger_model::ids::CampaignName;
 use strowger_model::limits;
@@ -11,7 +11,7 @@ use strowger_model::time::TimeMs;
 use crate::State;
 
 impl State {
-    /// True while a campaign has calls left for today, and some of its hours are open.
+    /// True while a campaign is under its daily cap, and some of its calling hours are open.
     pub fn is_campaign_active(&self, site: &Site, name: &CampaignName, spec: &CampaignSpec) -> bool {
         let now = self.meta.now;
         let row = self.campaigns.get(&(site.tenant.clone(), name.clone()));

@@ -26,7 +26,7 @@ impl State {
         })
     }
 
-    /// False for a list or task from when its campaign's name belonged to another client or queue.
+    /// False for a list or task created while its campaign's name belonged to another client or queue.
     pub fn is_current_custody(&self, tenant: &TenantId, campaign: &CampaignName, id: u64) -> bool {
         let term = |id| self.sites.get(tenant)?.tenures.term_at(NameKind::Campaign, campaign.as_str(), id);
         term(id)

@@ -1,4 +1,4 @@
-//! Outbound campaigns: queries of the state.
+//! Outbound campaign queries.
 
 mod abandon_limit;
 mod admission;
@@ -38,32 +38,32 @@ impl State {
     }
 }
 
-/// Calls of the entry being applied that concern campaigns.
+/// Campaign work on calls, deferred to the end of the current entry.
 #[derive(Debug, Default)]
 pub struct PendingTaskCalls {
-    /// Phones that have dialled the code for the next task, with the calls in which they wait for it.
+    /// Extensions that dialled the next-task code, each with the call that is waiting for the task.
     pub asks: Vec<(CallId, TenantKey<Extension>)>,
-    /// Callers who want no more calls, as they have said in a flow.
+    /// Callers who opted out of further calls in a flow.
     pub opt_outs: Vec<(TenantId, E164, CallId)>,
     /// Surplus calls that have reached an agent.
     pub connected: Vec<CallId>,
     /// Survey calls that may have a new answer.
     pub respondents: Vec<CallId>,
-    /// Spent attempts that have turned out to be a provider's fault.
+    /// Attempts to refund because they failed through a provider fault.
     pub refunds: Vec<(TenantKey<CallProvider>, TaskId, CallId)>,
-    /// Records of the entry that were looked at.
+    /// The number of this entry's CDRs already processed.
     pub records: usize,
     /// A step of the lists' bulk operations is due.
     pub sweeps_lists: bool,
 }
 
-/// True if a customer who was put on a list then may not be put there again yet.
+/// True if a customer who was listed at `at` may not be listed again yet.
 pub fn is_recently_listed(spec: &CampaignSpec, at: TimeMs, now: TimeMs) -> bool {
     spec.repeat_ms.is_none_or(|repeat_ms| now.since(at) < repeat_ms)
 }
 
 impl State {
-    /// A campaign's calls in wrap-up. Each may yet be marked, so it earns no abandon allowance.
+    /// A campaign's calls in wrap-up. Each may yet be marked as an answering machine, so it earns no abandon budget.
     pub(crate) fn markable_calls(&self, (tenant, campaign): &TenantKey<CampaignName>) -> u64 {
         let markable = self.agents.values().filter(|agent| {
             matches!(agent.activity, AgentActivity::WrapUp(_))
@@ -106,7 +106,7 @@ pub fn task_id(message: &Message) -> Option<strowger_model::ids::TaskId> {
 }
 
 impl State {
-    /// The agents of a campaign who are signed in and have not asked for Not ready.
+    /// A campaign's agents who are signed in and not paused.
     pub fn campaign_agents<'a>(
         &'a self,
         key: &'a TenantKey<CampaignName>,

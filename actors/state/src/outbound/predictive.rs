@@ -39,7 +39,7 @@ impl State {
             None => PacingLoad::Ringing { age_ms: now.since(call.started_at) },
         }));
         let limit = (spec.dialer.abandon_max_percent, self.surplus_allowance(key));
-        // One call per agent and round at most, in case calls fail at once.
+        // At most one call per agent and round, in case calls fail immediately.
         let surplus = calls_to_add(&dialer.profile, (pool.len(), &loads), limit).min(pool.len());
         let uncovered = idle.len().saturating_sub(loads.len() - busy + surplus);
         idle.sort_by_key(|row| row.idle_since);
@@ -52,13 +52,13 @@ impl State {
         })
     }
 
-    /// The configuration of a predictive campaign that is calling.
+    /// The configuration of an active predictive campaign.
     pub fn predictive_spec(&self, key: &TenantKey<CampaignName>) -> Option<&CampaignSpec> {
         let (site, spec) = (self.site(&key.0)?, self.campaign_spec(key)?);
         (spec.pace == DiallingMode::Predictive && self.is_campaign_active(site, &key.1, spec)).then_some(spec)
     }
 
-    /// What a busy agent is doing, if its end can be predicted.
+    /// A busy agent's activity, if its end can be predicted.
     fn load_of(&self, agent: &AgentRow, spec: &CampaignSpec, now: TimeMs) -> Option<PacingLoad> {
         if let AgentActivity::WrapUp(until) = agent.activity {
             return Some(PacingLoad::WrapUp { left_ms: until.since(now) });

@@ -47,7 +47,7 @@ impl State {
         }
     }
 
-    /// The feature code that an extension means by pressing one of its own BLF keys.
+    /// The feature code that an extension invokes by pressing one of its own BLF keys.
     pub fn toggle_code<'s>(&self, site: &'s Site, by: &Extension, dialled: &str) -> Option<&'s str> {
         let (toggle, extension) = BlfToggle::parse(site, dialled)?;
         if extension != *by || FeatureCode::for_site(site, dialled).is_some() {
@@ -57,8 +57,8 @@ impl State {
         Some(if self.is_toggled(toggle, &(site.tenant.clone(), extension)) { off } else { on })
     }
 
-    /// The node that tells a phone, and the service address from which it does: the one at which the
-    /// phone subscribed, or another one if no node can have that.
+    /// The node that sends a subscription's NOTIFYs, and its source address: the one at which the phone subscribed, or
+    /// another if that has no holder.
     pub fn notifier(&self, row: &SubscriptionRow) -> Option<(NodeId, IpAddr)> {
         let holder = self.holder(row.address);
         let holder = holder.map(|holder| (holder, row.address));
@@ -78,7 +78,7 @@ impl State {
         keys.filter_map(|key| self.subscriptions.get(key))
     }
 
-    /// The subscriptions to each extension, as the rows have them.
+    /// Rebuilds the index of subscriptions by extension from the rows.
     pub fn build_watcher_index(&self) -> WatcherIndex {
         let mut derived = WatcherIndex::new();
         for (key, row) in &self.subscriptions {

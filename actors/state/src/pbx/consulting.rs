@@ -7,19 +7,18 @@ use strowger_model::ids::LegId;
 use crate::State;
 
 impl State {
-    /// True if the keys of this phone can begin a question. Those of a device that the site knows by
-    /// its address alone cannot: anybody may press them at a door station.
+    /// True if this phone can start a consultation by DTMF. A fixed device cannot, since anyone can reach the keypad of
+    /// a door phone.
     pub fn may_ask(&self, call: &CallRow, leg: LegId) -> bool {
         let party = call.leg(leg).map(|leg| self.party_at(call, leg));
         let extension = party.and_then(|party| party.extension);
         let is_device = |own| self.is_fixed_device(&(call.tenant.clone(), own));
-        // An outside phone has proved no identity, and must not get dial tone.
+        // An external phone is unauthenticated, and must not get dial tone.
         let is_external = call.leg(leg).is_some_and(|leg| leg.external.is_some());
         !is_external && self.can_transfer(call, leg) && !extension.is_some_and(is_device)
     }
 
-    /// The meaning of the keys that the phone of a leg presses now; `None` if they are for the other
-    /// party alone.
+    /// How a leg's DTMF is currently interpreted; `None` if it is only passed through.
     pub fn in_call_dial_mode(&self, call: &CallRow, leg: LegId) -> Option<InCallDtmfMode> {
         if call.is_dialling_consult(leg) {
             return Some(InCallDtmfMode::Number);

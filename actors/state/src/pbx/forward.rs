@@ -6,7 +6,7 @@ use strowger_model::pbx::calls::is_ringing_leg;
 
 use crate::State;
 
-/// True while a party rings to which this extension has forwarded the call.
+/// True while a target to which this extension forwarded the call is ringing.
 pub fn is_forwarded_by(call: &CallRow, by: &Extension) -> bool {
     let mut rung = call.legs.iter().filter(|leg| is_ringing_leg(leg));
     rung.any(|leg| {
@@ -15,7 +15,7 @@ pub fn is_forwarded_by(call: &CallRow, by: &Extension) -> bool {
     })
 }
 
-/// An extension that forwarded a call, as a far end is shown it.
+/// A forwarding extension, as presented in the diversion history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiversionEntry {
     pub number: String,
@@ -23,8 +23,8 @@ pub struct DiversionEntry {
 }
 
 impl State {
-    /// The extensions that forwarded a call to the far end of a leg, the first one first. Beyond a
-    /// trunk they have the numbers that callers have there.
+    /// The extensions that forwarded a call to this leg, in order. On a trunk they are presented by their outbound
+    /// caller ID.
     pub fn diversions(&self, call: &CallRow, leg: &LegRow) -> Vec<DiversionEntry> {
         let forwarders = leg.forwarded.as_ref().map(ForwardInfo::forwarders);
         let trunk = match leg.transport_role() {
@@ -41,7 +41,7 @@ impl State {
         let forwarders = forwarders.into_iter().flatten();
         let diverted = forwarders.map(|one| DiversionEntry { number: shown(one.by.as_str()), why: one.why });
         let mut diverted: Vec<DiversionEntry> = diverted.collect();
-        // Carriers accept a foreign caller ID only beside a number of ours.
+        // Carriers accept a third-party caller ID only together with one of our numbers.
         if diverted.is_empty() && self.original_caller(call, leg.transport_role()).is_some() {
             let by = leg.forwarded.as_ref().map(|forwarded| forwarded.by.as_str());
             let number = by.unwrap_or(&call.to);

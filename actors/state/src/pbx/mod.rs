@@ -1,4 +1,4 @@
-//! PBX: queries of the state.
+//! PBX queries.
 
 pub(crate) mod blf;
 mod consulting;
@@ -26,7 +26,7 @@ use crate::State;
 use crate::pbx::forward::is_forwarded_by;
 
 impl State {
-    /// The entry that rejects a call at this time.
+    /// The blocklist entry that rejects a call at this time.
     pub fn blocked_by(&self, site: &Site, (from, to): (&Caller, &str), at: TimeMs) -> Option<&BlockRow> {
         if self.blocklist.is_empty() || from.extension.is_some() {
             return None;
@@ -60,8 +60,8 @@ impl State {
         destination
     }
 
-    /// True while this call, or a new one, finds an extension busy, whatever its phones would say:
-    /// it does not want to be disturbed, or has a call already and takes one at a time.
+    /// True if an extension is busy for this call, or a new one, without ringing its phones: it is on DND, or is in a
+    /// call with call waiting disabled.
     pub fn is_busy_or_dnd(&self, key: &TenantKey<Extension>, id: Option<CallId>) -> bool {
         let row = self.forwarding.get(key);
         let site = self.site(&key.0);
@@ -70,7 +70,7 @@ impl State {
             || spec.is_some_and(|spec| spec.one_call) && self.has_other_call(key, id)
     }
 
-    /// True while an extension, or an agent who works there, has another call than this one.
+    /// True while an extension, or an agent signed in at it, has a call other than this one.
     pub fn has_other_call(&self, key: &TenantKey<Extension>, id: Option<CallId>) -> bool {
         let is_other = |call: &CallId| {
             let row = self.calls.get(call).filter(|_| Some(*call) != id);
@@ -86,8 +86,8 @@ impl State {
             })
     }
 
-    /// The cause for which every call to an extension is refused now; `None` if its phones ring or
-    /// the call may go elsewhere.
+    /// The cause with which every call to an extension is currently rejected; `None` if its phones can ring or the call
+    /// can be diverted.
     pub fn extension_rejection(&self, key: &TenantKey<Extension>) -> Option<Cause> {
         let row = self.forwarding.get(key);
         let goes_on = |when| row.is_some_and(|row| row.target_for(when).is_some());
@@ -101,26 +101,26 @@ impl State {
         (is_gone && !goes_on(ForwardWhen::Unreachable)).then_some(Cause::NOT_REGISTERED)
     }
 
-    /// True if a call goes on elsewhere when nobody can reach the phones of this extension: where the extension
-    /// forwards such calls, or into its mailbox. Otherwise the caller may wait for a phone that will soon be back.
+    /// True if a call falls back to forwarding or voicemail when this extension is unreachable. Otherwise the caller
+    /// may wait for the phone to come back.
     pub fn has_unreachable_fallback(&self, call: &CallRow, extension: &Extension) -> bool {
         let key = (call.tenant.clone(), extension.clone());
         let row = self.forwarding.get(&key);
         let forwards = row.is_some_and(|row| row.target_for(ForwardWhen::Unreachable).is_some());
-        // A party that was passed on comes back instead, and agents leave no messages.
+        // A transferred party recalls instead, and agents are never sent to voicemail.
         let takes_message =
             self.has_mailbox(&key) && !self.recalls_before_voicemail(call) && self.can_enter_ivr(call.id);
         call.may_forward() && !is_forwarded_by(call, extension) && (forwards || takes_message)
     }
 
-    /// How long a party stays at a parking place; `None` if that number is none.
+    /// The timeout of a parking slot; `None` if the number is not a slot.
     pub fn park_timeout_ms(&self, tenant: &TenantId, place: &str) -> Option<u64> {
         let spec = self.site(tenant)?.parking.get(place)?;
         Some(spec.return_ms)
     }
 
-    /// The parking place from which a party is on its way back. A party that was refused a place
-    /// comes back for another reason.
+    /// The parking slot from which a call is recalling after its timeout. A failed attempt to park recalls with a
+    /// different cause.
     pub fn recalled_from_slot<'a>(&self, call: &'a CallRow) -> Option<&'a str> {
         let last = call.transfers.last()?;
         let returns = last.progress == TransferProgress::Returns(Cause::NO_ANSWER)
@@ -128,18 +128,18 @@ impl State {
         returns.then_some(last.to.as_str())
     }
 
-    /// The parking place that a call takes: until somebody takes the call up.
+    /// The parking slot that a call occupies, until it is retrieved or its recall is answered.
     pub fn parking_slot<'a>(&self, call: &'a CallRow) -> Option<&'a str> {
         call.parked_slot().or_else(|| self.recalled_from_slot(call))
     }
 
-    /// The call at a parking place, or on its way back from there.
+    /// The call that is parked in a slot, or recalling from it.
     pub fn parked_call(&self, tenant: &TenantId, place: &str) -> Option<CallId> {
         let is_there = |call: &&CallRow| call.tenant == *tenant && self.parking_slot(call) == Some(place);
         self.calls.values().find(is_there).map(|call| call.id)
     }
 
-    /// The same for the phone at the far end of a leg.
+    /// True if a leg's target is a binding that is marked as unresponsive.
     pub fn was_unresponsive(&self, tenant: &TenantId, leg: &LegRow) -> bool {
         let (LegRole::Extension(extension), Some(target)) = (&leg.role, &leg.target) else {
             return false;
@@ -149,14 +149,14 @@ impl State {
         bindings.any(|binding| binding.is_silent && binding.matches_target(target))
     }
 
-    /// True if a member of a group takes this call now, or a new one.
+    /// True if a ring group member can take this call, or a new one, now.
     pub fn is_member_available(&self, key: &TenantKey<Extension>, id: Option<CallId>) -> bool {
         let row = self.forwarding.get(key);
         let forwards = row.is_some_and(|row| row.always.is_some());
         !forwards && !self.is_busy_or_dnd(key, id) && self.is_reachable(key)
     }
 
-    /// True if nobody is there for the calls of a group, and they lead nowhere else.
+    /// True if a ring group has no available member and no fallback.
     pub fn is_group_unavailable(&self, tenant: &TenantId, name: &GroupName) -> bool {
         let spec = self.site(tenant);
         let spec = spec.and_then(|site| site.ring_groups.get(name));
@@ -171,7 +171,7 @@ impl State {
         self.site(tenant)?.room(room)
     }
 
-    /// The PIN that the far end of a leg has to type now.
+    /// The conference PIN that a leg must enter now.
     pub fn pin_for(&self, call: &CallRow, leg: LegId) -> Option<InCallDtmfMode> {
         let Stage::ConferencePin(entering) = &call.stage else {
             return None;
@@ -188,8 +188,8 @@ impl State {
         }
     }
 
-    /// The number of the own conference room in which the far end of a leg is, or at its door. `None` for
-    /// its guests. The phone passes others on to this number.
+    /// The number of the personal room that this leg owns and is in or joining; `None` for other participants. The
+    /// phone transfers other parties to this number.
     pub fn personal_room(&self, call: &CallRow, leg: &LegRow) -> Option<String> {
         let room = match &call.stage {
             Stage::ConferencePin(entering) if call.is_caller_leg(leg) => Some(&entering.room),

@@ -1,5 +1,4 @@
-//! The activity of an extension: whether its phones are free, ring, or take part in a call. Lamps and
-//! screens ask here.
+//! Extension state (idle, ringing or in use), for BLF and the desktop.
 
 use std::collections::BTreeSet;
 
@@ -11,23 +10,23 @@ use crate::State;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ExtensionState {
-    /// No call is at its phones.
+    /// No call at any of its phones.
     Free,
     Rings,
-    /// Somebody there talks, holds, waits or dials.
+    /// Connected, on hold, waiting or dialling.
     Talks,
 }
 
-/// The activity of all phones of an extension, those of the agents who work there included.
+/// The activity of all phones of an extension, including those of agents signed in at it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ExtensionActivity {
-    /// The leg of a call that rings there, to the first of several phones; that of the oldest call.
+    /// The first ringing leg of the oldest ringing call.
     pub rings: Option<LegId>,
-    /// A call that was answered or begun there; the oldest of several.
+    /// The oldest call that was answered or placed there.
     pub talks: Option<ExtensionCall>,
 }
 
-/// A call that was answered or begun at an extension.
+/// A call that was answered or placed at an extension.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ExtensionCall {
     pub leg: LegId,
@@ -35,7 +34,7 @@ pub struct ExtensionCall {
 }
 
 impl ExtensionActivity {
-    /// The state of the extension. A second call that rings during a talk does not change it.
+    /// The extension state. A second call that rings during an active one does not change it.
     pub fn state(&self) -> ExtensionState {
         match (&self.talks, &self.rings) {
             (Some(_), _) => ExtensionState::Talks,
@@ -46,8 +45,7 @@ impl ExtensionActivity {
 }
 
 impl State {
-    /// The activity of an extension now. An agent's phone counts for the extension at which
-    /// the agent works now.
+    /// An extension's current activity. An agent's phone counts for the extension at which the agent is signed in.
     pub fn activity_of(&self, extension: &TenantKey<Extension>) -> ExtensionActivity {
         let mut activity = ExtensionActivity::default();
         for call in self.calls_at(extension).filter(|call| !call.is_over()) {
@@ -56,7 +54,7 @@ impl State {
                 leg.is_live() && !is_ending && self.is_leg_at(call, leg, extension)
             };
             let mut legs = call.legs.iter().filter(is_there);
-            // Of several phones that rang, the others may still have to stop.
+            // After a forked call is answered, the other phones may still be ringing.
             if let Some(leg) = legs.clone().find(|leg| !rings(leg)) {
                 activity
                     .talks
@@ -68,7 +66,7 @@ impl State {
         activity
     }
 
-    /// Calls that have or had a leg to the phones of an extension, the oldest first.
+    /// The calls that have or had a leg to an extension's phones, oldest first.
     pub fn calls_at(&self, extension: &TenantKey<Extension>) -> impl Iterator<Item = &CallRow> {
         let own = self.occupied.get(extension).into_iter().flatten().copied();
         let agents = self.stations.get(extension).into_iter().flatten();
@@ -94,7 +92,7 @@ impl State {
     }
 }
 
-/// True while a phone that we called rings.
+/// True while an outbound leg is ringing or awaiting answer confirmation.
 fn rings(leg: &LegRow) -> bool {
     leg.target.is_some() && leg.seen == ObservedLegState::Fresh && leg.want == DesiredLegState::Alert
         || leg.is_confirming()

@@ -8,7 +8,7 @@ use strowger_model::pbx::phone::PhoneName;
 use crate::State;
 
 impl State {
-    /// True if the site asks for OPTIONS probes of this extension, whether or not an agent works there.
+    /// True if the site enables OPTIONS probes of this extension, whether or not an agent is signed in there.
     pub fn has_qualify(&self, (tenant, extension): &TenantKey<Extension>) -> bool {
         self.site(tenant).and_then(|site| site.extensions.get(extension)?.qualify_s) > Some(0)
     }
@@ -32,7 +32,7 @@ impl State {
         }
     }
 
-    /// The phones an agent works with, best first.
+    /// An agent's phones, in order of preference.
     pub fn phones_of(&self, agent: &AgentRow) -> Vec<TenantKey<PhoneName>> {
         let station = agent.extension.clone().map(PhoneName::Extension);
         let own = PhoneName::Agent(agent.id.clone());
@@ -44,7 +44,7 @@ impl State {
         self.phone_state_where(agent, |extension| self.is_reachable(extension))
     }
 
-    /// The state of an agent's phone by the rows alone, whatever the time is.
+    /// An agent's phone state from the rows alone, independent of the current time.
     pub fn stored_phone_state(&self, agent: &AgentRow) -> PhoneState {
         self.phone_state_where(agent, |extension| {
             self.registrations.contains_key(extension) || self.has_static_contact(extension)
@@ -61,7 +61,7 @@ impl State {
             _ => None,
         };
         if let Some(call) = own_call.and_then(|call| self.calls.get(&call)) {
-            // Of several, each holds for itself alone, and so does a supervisor who listens.
+            // In a multiparty call a hold affects only the party that holds, as does a monitoring supervisor's.
             let role = LegRole::Agent(agent.id.clone());
             let holds = |leg: &LegRow| leg.role == role || !(call.is_multiparty() || leg.is_monitor());
             let mut held = call.legs.iter().filter(|leg| leg.is_live() && leg.held);
@@ -77,7 +77,7 @@ impl State {
         }
     }
 
-    /// The state of an agent to show.
+    /// An agent's displayed state.
     pub fn agent_state(&self, agent: &AgentRow) -> AgentState {
         match agent.state(self.phone_state(agent)) {
             // Training must not count towards occupancy.

@@ -1,4 +1,4 @@
-//! Which agent works at which extension.
+//! Maps agents to their extensions (stations).
 
 use strowger_model::acd::agent::AgentRow;
 use strowger_model::call::{CallRow, Caller, LegRole, LegRow};
@@ -10,11 +10,11 @@ use strowger_model::site::Site;
 
 use crate::State;
 
-/// The feature code that an agent number follows.
+/// The sign-in feature code, followed by an agent number.
 const SIGN_IN: &str = "*11";
 
 impl State {
-    /// The echo test, if an extension has dialled its code and that means nothing else in the site; else `routed`.
+    /// The echo test, if an extension dialled its code and the site has no other use for it; otherwise `routed`.
     pub fn or_echo_test(&self, site: &Site, (from, to): (&Caller, &str), routed: Destination) -> Destination {
         let is_echo = !to.is_empty()
             && to == site.codes.echo_test
@@ -60,7 +60,7 @@ impl State {
         self.users.values().find(|user| user.agent_number.as_deref() == Some(number))
     }
 
-    /// A dialled number as the dial plan sees it, which does not know agent numbers.
+    /// Strips the agent number from a sign-in code, since the dial plan does not know agent numbers.
     pub fn without_agent_number<'d>(&self, dialled: &'d str) -> &'d str {
         self.hot_desk_user(dialled).map_or(dialled, |_| SIGN_IN)
     }
@@ -76,9 +76,9 @@ impl State {
         signed_in.or_else(|| all.next()).map(|agent| (station.0.clone(), agent.clone()))
     }
 
-    /// True for a leg whose far end is this agent: at the phone of the own station, or wherever a queue has
-    /// called the agent. Calls at another extension are not the agent's, since anybody could sign in there; only
-    /// those are that the agent makes for a campaign, and those at a hot desk.
+    /// True if a leg belongs to this agent: at their home extension, or wherever a queue called them. Calls at another
+    /// extension do not count, since anyone could sign in there, except for the agent's campaign calls and calls at a
+    /// hot desk.
     pub fn is_agent_leg(&self, call: &CallRow, leg: &LegRow, agent: &AgentRow) -> bool {
         let site = self.site(&agent.tenant);
         let spec = site.and_then(|site| site.agents.get(&agent.id));
@@ -98,7 +98,7 @@ impl State {
         }
     }
 
-    /// The live leg of an agent in a call: the one that was answered, if there are several.
+    /// An agent's live leg in a call, preferring an answered one.
     pub fn live_agent_leg<'c>(&self, call: &'c CallRow, agent: &AgentRow) -> Option<&'c LegRow> {
         let live = call.legs.iter().filter(|leg| leg.is_live());
         let own = live.filter(|leg| self.is_agent_leg(call, leg, agent));

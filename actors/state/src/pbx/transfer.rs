@@ -39,8 +39,8 @@ pub fn named_queue(site: &Site, to: &str) -> Option<Destination> {
 }
 
 impl State {
-    /// True when the far end of a leg may pass on the party it talks with: an extension or agent
-    /// of the house. Others are refused without an entry in the log.
+    /// True if a leg may transfer its peer, which only an internal extension or agent can. Other requests are refused
+    /// without a log entry.
     pub fn can_transfer(&self, call: &CallRow, leg: LegId) -> bool {
         // A transfer would dissolve the room, and its restrictions with it.
         if call.moderation().is_some() || call.recording.room.is_some() {
@@ -51,12 +51,12 @@ impl State {
         let is_ours = call.leg(leg).is_some_and(|leg| call.is_extension_or_agent(&leg.role));
         let has_room = call.transfers.len() < limits::TRANSFERS_PER_CALL;
         let is_free = call.whisper_leg().is_none() && call.emergency.is_none();
-        // The phone of somebody in an own room may ask the room to call others (RFC 4579): no transfer.
+        // In a personal room, the owner's REFER invites a participant (RFC 4579) and is not a transfer.
         let is_at_home = |one: &LegRow| self.personal_room(call, one).is_some();
         talks && is_ours && has_room && is_free && !call.connected_legs().any(is_at_home)
     }
 
-    /// True if `to`, dialled by the party at `leg`, would take over the held party at once instead of ringing.
+    /// True if `to`, dialled by the party at `leg`, would take the held party immediately instead of ringing.
     pub fn is_blind_only(&self, id: CallId, leg: LegId, to: &str) -> bool {
         let destination = self.calls.get(&id).and_then(|call| {
             let (site, by) = (self.site(&call.tenant)?, self.party_at(call, call.leg(leg)?));

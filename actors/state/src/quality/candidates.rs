@@ -18,7 +18,7 @@ use strowger_model::site::Site;
 
 use crate::State;
 
-/// An agent's work, with the other facts that sampling filters by.
+/// An agent's work, with the other attributes that sampling filters by.
 pub struct Candidate {
     pub work: ReviewedWork,
     /// `None` for internal and training calls, which are never sampled.
@@ -85,7 +85,7 @@ fn conversation_candidates(site: &Site, row: &ConversationRow) -> Vec<Candidate>
     let is_shared = attribution.is_shared(site);
     let candidate = |agent: &AgentId| {
         let is_last = row.agent.as_ref() == Some(agent);
-        // The row does not say in which queue an earlier agent accepted it.
+        // The row does not record in which queue an earlier agent accepted it.
         let spec = site.agents.get(agent).filter(|_| !is_last);
         let queue = spec.and_then(|spec| spec.queues.intersection(&row.queues).next()).unwrap_or(&row.queue);
         Candidate {
@@ -111,7 +111,7 @@ fn conversation_candidates(site: &Site, row: &ConversationRow) -> Vec<Candidate>
 }
 
 impl State {
-    /// The agents of a finished contact, the last one last. One may occur twice.
+    /// The agents of a finished contact, in order. An agent may occur twice.
     pub fn review_candidates(&self, rows: &(impl RowsRead + ?Sized), contact: Contact) -> Option<Vec<Candidate>> {
         Some(match contact {
             Contact::Call(id) => {

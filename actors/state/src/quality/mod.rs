@@ -1,3 +1,3 @@
-//! Quality reviews: queries of the state.
+//! Quality review queries.
 
 pub mod candidates;

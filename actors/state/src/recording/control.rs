@@ -12,7 +12,7 @@ use crate::State;
 use crate::store::Writer;
 
 impl Writer<'_> {
-    /// Writes a recording's row, and keeps the marks and notes of the stored one.
+    /// Writes a recording's row, preserving the stored row's hold, review, key and replicas.
     pub fn put_recording(&mut self, recording: &RecordingRow) {
         let key = recording.id.0.to_be_bytes();
         let known: Option<RecordingRow> = self.read(Table::Recording, &key);
@@ -27,8 +27,8 @@ impl Writer<'_> {
 }
 
 impl State {
-    /// True if the phone of a leg can begin and pause the recording with a code: an internal party, or in a
-    /// moderated room a moderator, of a call that may be recorded.
+    /// True if a leg can toggle recording with a feature code: an internal party, or the moderator of a moderated room,
+    /// in a call that may be recorded.
     pub fn can_toggle_recording(&self, call: &CallRow, leg: LegId) -> bool {
         let leg = call.connected_legs().find(|one| one.id == leg);
         let is_ours = leg
@@ -42,8 +42,8 @@ impl State {
         matches!(rule, Some(RecordRule::Always | RecordRule::OnDemand))
     }
 
-    /// True if this key of the caller refuses the recording: only somebody from outside can do that, and
-    /// only until a while after the announcement, and not where keys are answers.
+    /// True if this digit opts the caller out of recording. Only external callers can, within a window after the
+    /// notice, and not while digits are being collected.
     pub fn is_recording_opt_out_digit(&self, call: &CallRow, key: DtmfDigit) -> bool {
         let now = self.meta.now;
         let refuses = self.site(&call.tenant).and_then(|site| site.recordings.refuse_key);

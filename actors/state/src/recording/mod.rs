@@ -1,4 +1,4 @@
-//! Call recording: queries of the state.
+//! Call recording queries.
 
 mod control;
 mod policy;

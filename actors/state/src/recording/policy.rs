@@ -7,7 +7,7 @@ use strowger_model::site::{RecordRule, Site};
 use crate::State;
 
 impl State {
-    /// The rule for a call as it is now. `never` beats `always`, which beats `on-demand`.
+    /// The current recording rule of a call. `never` overrides `always`, which overrides `on-demand`.
     pub fn recording_policy(&self, call: &CallRow) -> Option<RecordRule> {
         if self.exceeds_storage_quota(call) {
             return None;
@@ -50,8 +50,8 @@ impl State {
         own.or_else(of_client).max(call.recording.inherited)
     }
 
-    /// True if nobody is signed in at the far end of a leg, and the site gives this phone to an agent who is
-    /// never recorded. The agent may be there all the same.
+    /// True if no agent is signed in at a leg's extension, but it is the home extension of a never-recorded agent, who
+    /// may be using it anyway.
     fn is_unrecorded_home(&self, call: &CallRow, leg: &LegRow) -> bool {
         let home = self.party_at(call, leg).extension;
         if home.is_none() || self.agent_of_leg(call, leg).is_some() {

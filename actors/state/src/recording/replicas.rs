@@ -10,22 +10,22 @@ use strowger_model::recording::RecordingRow;
 use crate::State;
 
 impl State {
-    /// The nodes that have all sound of a recording. A node that is only off is among them; one that was
-    /// removed from the cluster is not.
+    /// The nodes that hold a recording's complete audio, including nodes that are down but not those removed from the
+    /// cluster.
     pub fn replica_nodes(&self, recording: &RecordingRow) -> BTreeSet<NodeId> {
         let noted = recording.copies.iter();
         let known = noted.filter(|node| self.nodes.contains_key(*node));
         known.copied().collect()
     }
 
-    /// True if a recording had sound once, and no node of this cluster has it any more: those that had it were removed,
-    /// or the exchange was restored without it.
+    /// True if a recording once had audio that no node holds any more: its holders were removed, or the cluster was
+    /// restored without it.
     pub fn has_lost_audio(&self, recording: &RecordingRow) -> bool {
         let had_sound = recording.ended_at.is_some() && recording.samples > 0;
         had_sound && recording.archived().is_none() && self.replica_nodes(recording).is_empty()
     }
 
-    /// True if another node of this cluster should have the sound of a recording as well.
+    /// True if a recording needs another replica.
     pub fn is_under_replicated(&self, recording: &RecordingRow) -> bool {
         let storing = self.nodes.values().filter(|node| !node.witness);
         let wanted = limits::RECORDING_COPIES.min(storing.count());
@@ -42,8 +42,8 @@ impl State {
         nodes.iter().filter_map(|node| self.node_zone(*node)).collect()
     }
 
-    /// The node that is to make another copy of the sound of a recording, if one is missing. While no node
-    /// has noted that it has all, nobody is named: first those that have a part of it get the rest.
+    /// The node that should create a recording's next replica, if one is missing. `None` until some node has reported a
+    /// complete copy: holders of partial copies catch up first.
     pub fn next_replica_node(&self, recording: &RecordingRow) -> Option<NodeId> {
         let holders = self.replica_nodes(recording);
         if holders.is_empty() || !self.is_under_replicated(recording) {
@@ -57,7 +57,7 @@ impl State {
         if holders.len() >= limits::RECORDING_COPIES || fit.iter().any(adds_zone) {
             fit.retain(adds_zone);
         }
-        // The work is shared, and each node comes to the same result.
+        // Spreads the load, deterministically on every node.
         let count = u64::try_from(fit.len()).ok().filter(|count| *count > 0)?;
         let turn = usize::try_from(recording.id.index() % count).ok()?;
         fit.get(turn).copied()

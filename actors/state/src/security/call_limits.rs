@@ -8,17 +8,17 @@ use strowger_model::pbx::dial_plan::Destination;
 use crate::State;
 
 impl State {
-    /// Calls over trunks that an extension has now: the legs that it pays for.
+    /// The number of live trunk legs billed to an extension.
     pub fn outbound_call_count(&self, extension: &TenantKey<Extension>) -> usize {
         let calls = self.outward.get(extension).into_iter().flatten();
         let calls = calls.filter_map(|call| self.calls.get(call));
-        // One that another call takes the place of is about to end.
+        // A call that another one replaces is about to end.
         let stays = |call: &&CallRow| !call.is_over() && call.joined.is_none();
         let legs = calls.filter(stays).flat_map(|call| {
             let own = move |leg: &&LegRow| Self::payer(call, leg).as_ref() == Some(extension);
             call.legs.iter().filter(own)
         });
-        // An attempt that has made room for the next one is about to end as well.
+        // An attempt that the next one has superseded is about to end too.
         legs.filter(|leg| !matches!(leg.want, DesiredLegState::End(_))).count()
     }
 
@@ -28,7 +28,7 @@ impl State {
         most.is_none_or(|most| self.outbound_call_count(extension) < usize::try_from(most).unwrap_or(0))
     }
 
-    /// Live calls that an extension has begun.
+    /// The number of live calls that an extension has originated.
     pub fn originated_call_count(&self, key: &TenantKey<Extension>) -> usize {
         let calls = self.occupied.get(key).into_iter().flatten();
         let calls = calls.filter_map(|call| self.calls.get(call));
@@ -36,9 +36,8 @@ impl State {
         own.count()
     }
 
-    /// The cause for which an extension may begin no further call to this destination, because it
-    /// has as many live ones as it may. Without this bound, somebody who knows its password could
-    /// take every port of an address. Fixed devices have none, and emergency calls pass it.
+    /// The rejection cause if an extension is at its concurrent call limit. Without the limit, a stolen password could
+    /// exhaust the ports of an address. Fixed devices and emergency calls are exempt.
     pub fn bound_reached(&self, key: &TenantKey<Extension>, to: &Destination) -> Option<Cause> {
         if matches!(to, Destination::Emergency { .. }) || self.is_fixed_device(key) {
             return None;
@@ -50,8 +49,8 @@ impl State {
         (to_queue && self.is_at_queued_call_limit(key, None)).then_some(Cause::QUEUED)
     }
 
-    /// The cause for which a call is refused without an entry in the log: the extension has as many
-    /// as it may, and enough calls refused for that have left a record.
+    /// The cause for rejecting a call without a log entry: the extension is at its call limit, and enough such
+    /// rejections already have a CDR.
     pub fn unlogged_limit_rejection(&self, tenant: &TenantId, from: &Caller, to: &Destination) -> Option<Cause> {
         let key = (tenant.clone(), from.extension.clone()?);
         let usage = self.usage.get(&key);
@@ -59,7 +58,7 @@ impl State {
         self.bound_reached(&key, to)
     }
 
-    /// Says what is broken about calls over trunks.
+    /// Checks the outbound call index against the legs.
     pub(crate) fn check_outbound_calls(&self, broken: &mut Vec<String>) {
         let mut found = std::collections::BTreeMap::new();
         for call in self.calls.values() {

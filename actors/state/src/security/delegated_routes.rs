@@ -16,7 +16,7 @@ use crate::State;
 /// Where calls to a number can end up through call forwarding.
 #[derive(Debug, Default)]
 pub struct ForwardingChain {
-    /// The extensions on the way.
+    /// The extensions in the chain.
     pub extensions: BTreeSet<Extension>,
     /// True if a branch ends at a trunk.
     pub is_external: bool,

@@ -6,8 +6,8 @@ use strowger_model::site::{EncryptionPolicy, Site};
 
 use crate::State;
 
-/// How much the sound of a party has to be encrypted. Emergency calls go through in any way: a phone that was
-/// set up wrongly must not keep anybody from getting help.
+/// The SRTP policy for a party. It is never mandatory for emergency calls, so that a misconfigured phone can still
+/// place them.
 pub fn media_security(site: &Site, party: &Caller, is_emergency: bool) -> EncryptionPolicy {
     match site.encryption_for(party) {
         EncryptionPolicy::Required if is_emergency => EncryptionPolicy::Wanted,
@@ -29,7 +29,7 @@ impl State {
         media_security(site, &party, self.is_emergency_call(call))
     }
 
-    /// True for a call to the number of an emergency service. The house may answer it itself.
+    /// True for a call to an emergency number, even one that is answered internally.
     pub fn is_emergency_call(&self, call: &CallRow) -> bool {
         let site = self.site(&call.tenant);
         let is_service = site.is_some_and(|site| emergency_service(site, &call.to).is_some());

@@ -12,7 +12,7 @@ use strowger_model::site::WeightedEntry;
 use crate::State;
 
 impl State {
-    /// Why this caller is turned away at once; `None` for a call that is taken or leaves a record.
+    /// The cause for rejecting this caller without a CDR; `None` if the call is admitted or gets a CDR.
     pub fn guest_rejection(&self, tenant: &TenantId, from: &Caller, to: &str) -> Option<Cause> {
         if from.extension.is_some() {
             return None;
@@ -28,9 +28,8 @@ impl State {
         own.count() >= limits::STRANGER_CALLS_PER_SOURCE
     }
 
-    /// The cause for which this call would be refused at once, as far as that can be told without
-    /// admitting it. The node asks this when an extension has been refused again and again, so that
-    /// further such calls leave no record.
+    /// The cause with which this call would be rejected immediately, as far as can be determined without admitting it.
+    /// Used once an extension has been rejected repeatedly, so that further such calls create no CDR.
     pub fn predict_rejection(&self, tenant: &TenantId, from: &Caller, to: &str) -> Option<Cause> {
         let site = self.site(tenant)?;
         let is_open = |hours: &HoursName| self.is_open(tenant, hours);

@@ -1,4 +1,4 @@
-//! Security: queries of the state.
+//! Security queries.
 
 mod call_limits;
 mod delegated_routes;
@@ -27,7 +27,7 @@ impl State {
         })
     }
 
-    /// The name under which an author's commands are noted; `None` if the token is not valid.
+    /// The name under which an author's commands are audited; `None` if the token is invalid.
     pub fn author_name(&self, author: Author) -> Option<String> {
         match author {
             Author::Admin { renewals } => (renewals == self.meta.admin_renewals).then(|| ADMIN.to_owned()),
@@ -38,8 +38,8 @@ impl State {
         }
     }
 
-    /// True if this node does not check the passwords of this account for this source now. The node that has
-    /// noticed the guesses counts them itself, and gives a person who corrects a typing mistake another try.
+    /// True if this node must reject logins to this account from this source. The node that detected the guessing
+    /// counts attempts itself, so that a user who corrects a typo gets another try.
     pub fn is_account_banned(&self, at: NodeId, source: IpAddr, account: &str) -> bool {
         if self.bans.is_empty() {
             return false;
@@ -48,8 +48,8 @@ impl State {
         row.is_some_and(|row| row.until > self.meta.now && row.node != at)
     }
 
-    /// True if the passwords of an account for these extensions are not checked for this source now, because many
-    /// accounts were tried there in vain, and none of these extensions has a phone there.
+    /// True if logins from this source are blocked for an account with these extensions: the source has failed on many
+    /// accounts, and none of the extensions is registered from it.
     pub fn is_login_blocked(&self, source: IpAddr, (tenant, extensions): (&TenantId, &[Extension])) -> bool {
         let source = source_of(source);
         let row = self.bans.get(&(source, String::new()));
@@ -69,7 +69,8 @@ impl State {
         sources.len()
     }
 
-    /// How many channels of a trunk do not count as taken, of so many that it has, although calls hold them.
+    /// The number of a trunk's occupied channels that do not count against its limit of `channels`: those of calls that
+    /// lack an ACK, beyond a tolerated share.
     pub(crate) fn exempt_channels(&self, trunk: &TenantKey<TrunkName>, channels: usize) -> usize {
         let now = self.meta.now;
         let row = self.trunks.get(trunk);

@@ -11,22 +11,22 @@ use crate::State;
 pub struct BillableCall {
     pub tenant: TenantId,
     pub call: CallId,
-    /// The number, as the site writes rules and prices.
+    /// The number, normalised for matching rules and rates.
     pub to: String,
-    /// The price of a minute; `None` if no rate says it.
+    /// The per-minute price; `None` if no rate matches.
     pub price: Option<u64>,
-    /// Those who pay besides the trunk.
+    /// The payers other than the trunk.
     pub payers: Vec<Payer>,
-    /// A customer is called back: the rules of the house say who can be, not those of the agent's extension.
+    /// A callback, to which the site's number restrictions apply instead of those of the agent's extension.
     pub is_callback: bool,
-    /// A call to an emergency service.
+    /// An emergency call, exempt from all limits.
     pub is_free: bool,
-    /// The attempt in whose place this one comes. Its bill holds for both.
+    /// The bill of the attempt that this one replaces. It covers both.
     pub replaces: Option<BillRow>,
 }
 
 impl BillableCall {
-    /// Keeps an internal caller's limits from deciding whether an agent can be reached.
+    /// Exempts an internal caller, whose limits must not prevent an agent from being reached.
     pub fn exempt_caller(&mut self) {
         self.payers.retain(|payer| !matches!(payer, Payer::Extension(_)));
     }
@@ -47,7 +47,7 @@ impl BillableCall {
 }
 
 impl State {
-    /// The limits that the site sets for somebody who pays for calls; `None` if the site has no such name.
+    /// A payer's configured limits; `None` if the site has no such payer.
     pub fn limits_of(&self, (tenant, payer): &TenantKey<Payer>) -> Option<&LimitSpec> {
         let site = self.site(tenant)?;
         match payer {
@@ -57,13 +57,13 @@ impl State {
         }
     }
 
-    /// The limit that would refuse a call to this number outside now, and whose it is. The number is the one
-    /// that is dialled beyond the trunks.
+    /// The limit that would block a call to this external number now, and its payer. `number` is the number as sent to
+    /// the trunk.
     pub fn predict_limit(&self, tenant: &TenantId, from: &Caller, number: &str) -> Option<(Payer, Limit)> {
         self.predict_limit_for(tenant, (from.extension.as_ref(), None), number)
     }
 
-    /// The same for a call of an extension that is made for a client company.
+    /// Like [`Self::predict_limit`], for a call made on behalf of a client.
     pub fn predict_limit_for(
         &self,
         tenant: &TenantId,
@@ -75,7 +75,7 @@ impl State {
         self.limit_of_payers(&BillableCall::new(site, CallId::default(), number, payers))
     }
 
-    /// The limit for which this trunk takes no further call to this number now, from any extension.
+    /// The limit that currently blocks calls to this number on this trunk, from any extension.
     pub fn trunk_limit(&self, trunk: &TenantKey<TrunkName>, number: &str) -> Option<Limit> {
         let site = self.site(&trunk.0)?;
         let outgoing = BillableCall::new(site, CallId::default(), number, Vec::new());
@@ -118,7 +118,7 @@ impl State {
         }
     }
 
-    /// Says whether the number or the time is closed for somebody who pays.
+    /// Checks a payer's number and time-of-day restrictions.
     fn way_closed(
         &self,
         (tenant, payer): &TenantKey<Payer>,
@@ -127,7 +127,7 @@ impl State {
     ) -> Option<Limit> {
         let is_extension = matches!(payer, Payer::Extension(_));
         if is_extension && outgoing.is_callback {
-            // The number was looked at when the customer asked for the callback.
+            // The number was checked when the customer requested the callback.
             return None;
         }
         let house = &self.site(tenant)?.tariff.numbers;
@@ -139,7 +139,7 @@ impl State {
         is_closed.then_some(Limit::Hours)
     }
 
-    /// The limit that refuses a further minute at this price.
+    /// The limit that one more minute at this price would exceed.
     pub fn minute_refused(&self, key: &TenantKey<Payer>, price: Option<u64>) -> Option<Limit> {
         let (site, spec) = (self.site(&key.0)?, self.limits_of(key)?);
         if spec.limits_cost() && price.is_none() {
@@ -162,14 +162,13 @@ impl State {
         refused.next().map(|(limit, ..)| limit)
     }
 
-    /// The call that has the leg of a bill now.
+    /// The call that the billed leg currently belongs to.
     pub fn call_billed(&self, bill: &BillRow) -> Option<CallId> {
         let id = self.joined_call(bill.leg).unwrap_or(bill.call);
         self.calls.get(&id).map(|call| call.id)
     }
 
-    /// Says what is broken about bills: each belongs to a live leg, and all together are the calls that are
-    /// counted.
+    /// Checks that every bill belongs to a live leg, and that each payer's call count matches its bills.
     pub(crate) fn check_bills(&self, broken: &mut Vec<String>) {
         let mut calls = std::collections::BTreeMap::<TenantKey<Payer>, u32>::new();
         for bill in self.bills.values() {
@@ -189,7 +188,7 @@ impl State {
         }
     }
 
-    /// The extension that pays for this leg over a trunk, if one does.
+    /// The extension that this trunk leg is billed to, if any.
     pub fn payer(call: &CallRow, leg: &LegRow) -> Option<TenantKey<Extension>> {
         let ours = matches!(leg.transport_role(), LegRole::Trunk(..)) && leg.is_live();
         let forwarder = leg.forwarded.as_ref().map(|forwarded| &forwarded.by);
@@ -197,15 +196,14 @@ impl State {
         if !ours || call.emergency.is_some() || is_callback {
             return None;
         }
-        // The caller has not dialled a party that came from another call.
+        // A leg that was moved from another call was not dialled by this caller.
         let caller = call.from.extension.as_ref().filter(|_| leg.epochs == 0 && !matches!(leg.role, LegRole::Agent(_)));
         let payer = forwarder.or(caller)?;
         Some((call.tenant.clone(), payer.clone()))
     }
 }
 
-/// Those who pay for a call besides the trunk. It belongs to the client company of the call, or else to that
-/// for which the extension works.
+/// A call's payers other than the trunk: the extension, and the call's client or else the extension's.
 pub fn payers(site: &Site, extension: Option<&Extension>, client: Option<&ClientName>) -> Vec<Payer> {
     let spec = extension.and_then(|extension| site.extensions.get(extension));
     let client = client.or(spec.and_then(|spec| spec.client.as_ref()));

@@ -1,4 +1,4 @@
-//! Derives the [terms of names](crate::security::tenure) from a site change.
+//! Derives the [ownership history of names](strowger_model::security::ownership) from a site change.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,12 +13,12 @@ use strowger_model::statistics::tally::{StatsCounters, Subject};
 use crate::State;
 
 impl State {
-    /// The terms of a tenant's names.
+    /// The ownership history of a tenant's names.
     pub fn tenures(&self, tenant: &TenantId) -> Arc<Tenures> {
         self.sites.get(tenant).map(|row| Arc::clone(&row.tenures)).unwrap_or_default()
     }
 
-    /// The terms once `site` is applied, as a new configuration or as a `rollback` to that version.
+    /// The ownership history once `site` is applied, as a new configuration or as a `rollback` to that version.
     pub fn tenures_after(&self, site: &Site, rollback: Option<u64>) -> Tenures {
         let Some(active) = self.sites.get(&site.tenant).filter(|_| self.has_level(3)) else {
             return Tenures::default();
@@ -51,7 +51,7 @@ impl State {
                 let custody = active.tenures.custody_of(kind, name);
                 let is_unchanged =
                     old.as_ref() == Some(&ownership) && restored.is_none_or(|ids| ids == (holder, custody));
-                // A holder removed before level 3 left no term, only data.
+                // An entity removed before level 3 left no ownership period, only data.
                 let has_data = totals.contains_key(name)
                     || kind == NameKind::Campaign && self.campaigns.contains_key(&(site.tenant.clone(), name.into()));
                 let is_first = old.is_none() && terms.is_empty() && (rollback.is_some() || !has_data);

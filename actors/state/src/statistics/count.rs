@@ -1,4 +1,4 @@
-//! The interval counters of the entry being applied, and time that is not yet counted.
+//! Interval counters of the entry being applied, and agent time not yet counted.
 
 use std::collections::BTreeMap;
 
@@ -14,16 +14,16 @@ use crate::State;
 use crate::store::Writer;
 use crate::table::StoredTable;
 
-/// A subject, and the beginning of a quarter of an hour.
+/// A subject and the start of a 15-minute interval.
 pub type Quarter = (TenantKey<Subject>, TimeMs);
 
-/// Counts of the entry being applied, by subject and quarter of an hour. They are added to the rows
-/// of these quarters, which are not held in memory.
+/// Counter deltas of the entry being applied, by subject and 15-minute interval. They are added to the interval rows,
+/// which are not held in memory.
 #[derive(Debug, Default)]
 pub struct Intervals {
     pub tallies: BTreeMap<Quarter, StatsCounters>,
     pub retracted: BTreeMap<Quarter, StatsCounters>,
-    /// How many more calls have an outcome, or fewer.
+    /// Signed changes to the call count of each outcome.
     pub outcomes: BTreeMap<Quarter, BTreeMap<String, i64>>,
 }
 
@@ -66,8 +66,8 @@ impl StoredTable for Intervals {
 }
 
 impl State {
-    /// Queues where callers who entered differ from those who left and those who wait, in words.
-    /// Cheap: looks at counts only.
+    /// Reports queues whose arrivals differ from departures plus waiting callers. Cheap, since it only compares
+    /// counters.
     pub fn check_stats(&self) -> Vec<String> {
         let queues = self.figures.iter().filter_map(|((tenant, subject), row)| {
             let Subject::Queue(queue) = subject else {
@@ -85,14 +85,14 @@ impl State {
     }
 }
 
-/// The time of an agent in a state, as counted. A productive pause is work.
+/// The statistics event for an agent's time in a state. A productive pause counts as work.
 pub fn staffed(shown: AgentState, productive: bool, ms: u64) -> Fact {
     let busy = matches!(shown, AgentState::Offered | AgentState::Talking | AgentState::Held | AgentState::WrapUp);
     let paused = shown == AgentState::Paused && !productive;
     Fact::Staffed { ms, paused, busy }
 }
 
-/// An agent's time that is not counted yet: from the last count until `now`, by quarters.
+/// An agent's time since it was last counted, by 15-minute interval.
 pub fn uncounted_time(agent: &AgentRow, now: TimeMs) -> Vec<(TimeMs, StatsCounters)> {
     if agent.shown == AgentState::SignedOut {
         return Vec::new();
@@ -110,8 +110,8 @@ pub fn uncounted_time(agent: &AgentRow, now: TimeMs) -> Vec<(TimeMs, StatsCounte
         .collect()
 }
 
-/// The time from `from` to `to` by quarters, latest first, as (a moment in the quarter,
-/// ms). At most [`limits::QUARTERS_PER_SPAN`]; what is older counts in the oldest.
+/// Splits `from..to` into 15-minute intervals, latest first, as (interval start, ms). Returns at most
+/// [`limits::QUARTERS_PER_SPAN`]; any earlier time is added to the oldest.
 pub fn spans(from: TimeMs, to: TimeMs) -> Vec<(TimeMs, u64)> {
     let mut spans = Vec::new();
     let mut end = to;

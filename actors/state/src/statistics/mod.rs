@@ -1,4 +1,4 @@
-//! Statistics: queries of the state.
+//! State queries for statistics.
 
 pub mod count;
 
@@ -7,17 +7,17 @@ use strowger_model::ids::{AgentId, CallId, ClientName, QueueName};
 
 use crate::State;
 
-/// A caller who has come to a queue, or was answered there.
+/// A call that has entered a queue, or was answered in it.
 #[derive(Clone, Debug)]
 pub struct QueueContact {
     pub call: CallId,
     pub queue: QueueName,
-    /// The agent who has answered; `None` for a caller who has only come.
+    /// The answering agent; `None` on queue entry.
     pub agent: Option<AgentId>,
 }
 
 impl State {
-    /// The client company for which the caller, an extension, has called outside.
+    /// The client on whose behalf an extension placed this outbound call.
     pub fn outbound_client(&self, call: &CallRow) -> Option<ClientName> {
         let caller = call.from.extension.as_ref().filter(|_| call.was_dialled_out())?;
         let spec = self.site(&call.tenant)?.extensions.get(caller)?;

@@ -209,7 +209,7 @@ pub const TASK_INDEX: Declaration<bool> = Declaration {
     client: Client::Inherited,
     subject: Subject::Derived,
     parent: Some(|at, is_task| {
-        // An entry with a time says when a rule listed a customer.
+        // An entry with a timestamp records when a rule listed a customer.
         let id = keys::id_of(at.key).filter(|_| *is_task)?;
         Some((Table::Task, keys::task(&at.site.tenant, id)))
     }),
@@ -306,7 +306,7 @@ fn task_identity(_: &Context<'_>, row: &Task) -> SubjectIdentity {
     identity
 }
 
-/// The key has the tenant, the kind of subject and its name.
+/// The key consists of the tenant, the subject kind and the subject name.
 fn statistics_client(at: &Context<'_>) -> Option<ClientName> {
     let (kind, name) = (at.name(1)?, at.name(2)?);
     let is_queue = kind == "queue" || Medium::ALL.iter().any(|medium| medium.subject_kinds().0 == kind);

@@ -21,7 +21,7 @@ pub enum PersonalData {
     Owned,
     /// Rows belong to a person, and outlive an erasure.
     Retained,
-    /// Rows may mention anybody.
+    /// Rows may mention any person.
     Mentioned,
 }
 
@@ -37,7 +37,7 @@ pub trait AnyTable: Sync {
     fn belongs_to(&self, person: &SubjectScanner<'_>, at: &Context<'_>, value: &[u8]) -> bool;
     /// True if an erasure searches it on disk.
     fn is_searched(&self) -> bool;
-    /// What an erasure does with a row.
+    /// How an erasure treats a row.
     fn trace(&self, person: &SubjectScanner<'_>, at: &Context<'_>, value: &[u8]) -> ErasureAction;
     /// The rows in memory that an erasure changes, each with its replacement.
     fn traces_in_memory(

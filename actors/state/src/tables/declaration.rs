@@ -1,4 +1,4 @@
-//! What a table declares.
+//! The types of a table declaration.
 
 use std::collections::BTreeMap;
 
@@ -32,9 +32,9 @@ pub struct Declaration<R, K = Vec<u8>> {
     /// Where a row is stored.
     pub key: Key<R, K>,
     pub client: Client<R>,
-    /// The customer or caller whom a row is about.
+    /// The data subject: the customer or caller that a row is about.
     pub subject: Subject<R>,
-    /// The row that a row is part of.
+    /// The parent of a row.
     pub parent: Option<Accessor<R, RowRef>>,
     pub retention: Retention<R>,
 }
@@ -43,9 +43,9 @@ pub struct Declaration<R, K = Vec<u8>> {
 pub enum Key<R, K> {
     /// In a field of [`State`], and written through to disk.
     Memory(Resident<R, K>),
-    /// On disk, under a key that follows from the row.
+    /// On disk, under a key derived from the row.
     Disk(fn(&R) -> K),
-    /// On disk, under a key that the row does not repeat.
+    /// On disk, under a key that the row does not contain.
     External,
     /// The values are bytes, or of several types. This validates and decodes a key and value.
     Raw(Decoder<R>),
@@ -79,28 +79,28 @@ pub enum Subject<R> {
     Own(fn(&Context<'_>, &R) -> SubjectIdentity, Erasure<R>),
     /// The row is about its parent's subject.
     Inherited(Erasure<R>),
-    /// The row is nobody's, but may mention anybody.
+    /// The row has no single subject, but may mention any person.
     Mentioned(Erasure<R>),
     /// A short-lived copy of other rows. An erasure searches it, but exports and receipts omit it.
     Cached(Erasure<R>),
 }
 
 pub enum Erasure<R> {
-    /// Deletes the person's rows. Other rows on disk lose the person's numbers.
+    /// Deletes the person's rows, and redacts the person's numbers in other rows on disk.
     Delete,
-    /// The person's rows are deleted with their parent or customer. Others lose the person's numbers.
+    /// The person's rows are deleted with their parent or customer. The person's numbers are redacted in other rows.
     Redact,
     /// The person's rows are deleted with their parent. Others are not searched.
     WithParent,
     /// Replaces the rows for which this returns a value.
     Edit(fn(&SubjectScanner<'_>, &R) -> Option<R>),
-    /// Decides on the stored bytes. Only for tables on disk.
+    /// Custom handling of the stored bytes. Only for tables on disk.
     Custom(fn(&SubjectScanner<'_>, &Context<'_>, &[u8]) -> ErasureAction),
-    /// The rows outlive the erasure, or the person could be called again.
+    /// The rows survive the erasure, since deleting them would allow the person to be called again.
     Keep,
 }
 
-/// What an accessor may read besides its row.
+/// The context that an accessor may read in addition to its row.
 #[derive(Clone, Copy)]
 pub struct Context<'a> {
     pub site: &'a Site,

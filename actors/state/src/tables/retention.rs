@@ -15,17 +15,17 @@ use crate::State;
 pub type Cascade = fn(&dyn RowsRead, &[u8]) -> Vec<Vec<u8>>;
 
 pub enum Retention<R> {
-    /// By the retention sweep, which asks for each row's age in key order.
+    /// Deleted by the retention sweep, which checks each row's age in key order.
     Swept(Period, fn(&Expiry<'_>, &R) -> Age),
-    /// The same, but the sweep resumes after the last deleted key. No row may ever be inserted before that.
+    /// Like `Swept`, but the sweep resumes after the last deleted key. No row may ever be inserted before that key.
     AppendOnly(Period, fn(&Expiry<'_>, &R) -> Age),
-    /// By a rule of its domain, which reads the period from here.
+    /// Deleted by a domain rule, which reads the period from here.
     Rule(Period),
-    /// Whenever a row of one of these tables is deleted.
+    /// Deleted together with a row of one of these tables.
     Cascade(&'static [(Table, Cascade)]),
-    /// By the rule that deletes the parent, which may take several batches.
+    /// Deleted by the rule that deletes the parent, which may take several batches.
     WithParent,
-    /// Not by age, but on this event.
+    /// Retained until this event, regardless of age.
     Until(&'static str),
     Forever,
 }
@@ -34,7 +34,7 @@ pub enum Retention<R> {
 pub enum Period {
     /// `records_days`.
     Records,
-    /// `records_days`, but at least [`limits::TASKS_DAYS`].
+    /// `records_days`, but at least [`limits::TASK_RETENTION_DAYS`].
     Tasks,
     /// `recordings_days`.
     Recordings,
@@ -48,13 +48,13 @@ pub enum Period {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Age {
     Expired,
-    /// It stays, and so do all later rows.
+    /// Retained, as are all later rows.
     Young,
-    /// It stays, but later rows may have expired.
+    /// Retained, but later rows may have expired.
     Skipped,
 }
 
-/// What a row's age is judged by.
+/// The context for checking a row's age.
 pub struct Expiry<'a> {
     pub(super) state: &'a State,
     pub(super) period: Period,

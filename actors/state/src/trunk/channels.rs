@@ -11,17 +11,17 @@ use strowger_model::trunk::TrunkReachability;
 
 use crate::State;
 
-/// How long a destination of a trunk may send nothing at all, not even 100 Trying.
+/// Timeouts for a trunk destination that sends no response, not even 100 Trying.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TrunkTimeout {
-    /// Then the next destination is tried, if there is one, ms.
+    /// Delay before failover to the next destination, if there is one.
     pub next_ms: u64,
-    /// Then the leg ends, ms; `None` if it goes on for as long as SIP repeats the INVITE.
+    /// Delay before the leg ends; `None` to wait as long as the INVITE is retransmitted.
     pub end_ms: Option<u64>,
 }
 
 impl State {
-    /// Channels of a trunk in use over the whole cluster.
+    /// A trunk's channels in use across the cluster.
     pub fn channels_in_use(&self, trunk: &TenantKey<TrunkName>) -> usize {
         self.channels.get(trunk).map_or(0, BTreeSet::len)
     }
@@ -32,8 +32,7 @@ impl State {
         held.filter(|leg| self.orphaned_legs.contains_key(leg)).count()
     }
 
-    /// How long the far end of this leg over a trunk may send nothing at all. `None` for other
-    /// legs.
+    /// The response timeouts of an outbound trunk leg; `None` for other legs.
     pub fn trunk_timeout(&self, call: &CallRow, leg: &LegRow) -> Option<TrunkTimeout> {
         let LegRole::Trunk(name, _) = leg.transport_role() else {
             return None;
@@ -53,12 +52,12 @@ impl State {
         let (next_ms, end_ms) = (next_ms.max(least), end_ms.max(least));
         Some(TrunkTimeout {
             next_ms,
-            // An emergency call is never given up for want of another way.
+            // An emergency call keeps trying even if there is no other route.
             end_ms: call.emergency.is_none().then_some(end_ms),
         })
     }
 
-    /// The trunk whose channel this leg holds while it lives.
+    /// The trunk on which this leg holds a channel while it is live.
     pub fn trunk_of(call: &CallRow, leg: &LegRow) -> Option<TenantKey<TrunkName>> {
         let name = match leg.transport_role() {
             LegRole::Caller => call.from.trunk.clone()?,
@@ -77,7 +76,8 @@ impl State {
         free && row.is_none_or(|row| row.is_within_cps(spec.cps, self.meta.now))
     }
 
-    /// True if one of so many channels of a trunk is free. Most of those that forged calls hold count as free.
+    /// True if a trunk with this many channels has one free. Most channels held by suspected spoofed calls count as
+    /// free.
     pub fn has_free_channel(&self, trunk: &TenantKey<TrunkName>, channels: u32) -> bool {
         let channels = usize::try_from(channels).unwrap_or(usize::MAX);
         let in_use = self.channels_in_use(trunk);
@@ -85,7 +85,7 @@ impl State {
         in_use < channels || real() < channels
     }
 
-    /// What it takes to end a leg without its owner.
+    /// The data needed to tear down a leg without its owner.
     pub fn orphaned_leg_row(&self, call: &CallRow, leg: &LegRow, cause: Cause) -> OrphanedLegRow {
         let until = self.meta.now.plus(limits::ORPHANED_LEG_MS);
         // A CANCEL has to match the INVITE, which another call may have sent.
@@ -112,8 +112,7 @@ impl State {
         }
     }
 
-    /// Says what is broken about channels: those held must be those of live legs and orphaned legs,
-    /// no more and no fewer.
+    /// Checks that the channels in use are exactly those of live and orphaned legs.
     pub(crate) fn check_channels(&self, broken: &mut Vec<String>) {
         let mut held: std::collections::BTreeMap<TenantKey<TrunkName>, BTreeSet<LegId>> =
             std::collections::BTreeMap::new();

@@ -1,4 +1,4 @@
-//! SIP trunks: queries of the state.
+//! State queries for SIP trunks.
 
 mod channels;
 mod registration;
@@ -14,7 +14,7 @@ impl State {
         let spec = self.site(&trunk.0).and_then(|site| site.trunks.get(&trunk.1));
         let reaches = spec.into_iter().flat_map(|spec| &spec.destinations);
         let reaches = reaches.map(|choice| self.destination_reachability(trunk, &choice.what));
-        // Up is the highest, down the lowest: what is not known yet may still be up.
+        // The order is down < unknown < up, since an unknown destination may still be up.
         reaches.max().unwrap_or(TrunkReachability::Unknown)
     }
 
@@ -24,7 +24,7 @@ impl State {
         known.map_or(TrunkReachability::Unknown, |known| known.reach)
     }
 
-    /// The destination, as the site writes it, to which a call with this URI went.
+    /// The configured destination that this request URI was built from.
     pub fn destination_of(&self, trunk: &TenantKey<TrunkName>, uri: &str) -> Option<String> {
         let (_, number) = uri.rsplit_once('@')?.0.split_once(':')?;
         let spec = self.site(&trunk.0)?.trunks.get(&trunk.1)?;

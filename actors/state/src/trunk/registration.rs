@@ -10,9 +10,9 @@ use strowger_model::trunk::{TrunkReachability, TrunkState};
 use crate::State;
 
 impl State {
-    /// The service address that is registered at a trunk's carrier; `None` if the trunk does not
-    /// register, or no node serves any address. The addresses are ranked for each trunk, so that
-    /// trunks spread over them, and a trunk stays with its address as long as a node serves it.
+    /// The service address registered with a trunk's carrier; `None` if the trunk does not register, or no address is
+    /// served. Rendezvous hashing spreads trunks over the addresses, and keeps a trunk on its address as long as a node
+    /// serves it.
     pub fn registration_address(&self, trunk: &TenantKey<TrunkName>) -> Option<IpAddr> {
         self.trunk_spec(trunk)?.registrar()?;
         self.trunk_anchor(trunk)

@@ -22,7 +22,7 @@ impl State {
         spec.is_some_and(|spec| spec.owner == MailboxOwner::Extension(key.1.clone()))
     }
 
-    /// Everything in a mailbox, oldest first: messages, the greeting, and what is being spoken.
+    /// All rows of a mailbox, oldest first: messages, greetings and recordings in progress.
     pub fn rows_in(&self, key: &TenantKey<MailboxName>) -> impl Iterator<Item = &VoicemailRow> {
         let at = |id| (key.0.clone(), key.1.clone(), RecordingId(id));
         let rows = self.messages.range(at(0)..=at(u64::MAX));
@@ -34,10 +34,10 @@ impl State {
         self.rows_in(key).filter(|row| row.is_message())
     }
 
-    /// The lowest message id that the box's portal user may hear, if that user has a predecessor (level 3).
+    /// The lowest message id that the mailbox's portal user may play, if that user has a predecessor (level 3).
     pub fn first_own_voicemail(&self, key: &TenantKey<MailboxName>) -> Option<u64> {
         let (tenures, extension) = (self.tenures(&key.0), Extension::from(key.1.as_str()));
-        // Spares most boxes the scan of all users.
+        // Avoids scanning all users for most mailboxes.
         tenures.succession(&extension, u64::MAX)?;
         let user = self
             .users
@@ -50,7 +50,7 @@ impl State {
         self.voicemail_counts_from(key, 0)
     }
 
-    /// The same, from this message id on.
+    /// Counts only messages with an id of at least `first`.
     pub(crate) fn voicemail_counts_from(&self, key: &TenantKey<MailboxName>, first: u64) -> VoicemailCounts {
         let (mut new, mut heard) = (0, 0);
         for row in self.voicemails_in(key).filter(|row| row.id.0 >= first) {
@@ -66,7 +66,7 @@ impl State {
         self.voicemail_or_greeting(id).filter(|row| row.is_message())
     }
 
-    /// The message with this id, or the greeting that the owner of a mailbox has spoken.
+    /// The message or recorded personal greeting with this id.
     pub fn voicemail_or_greeting(&self, id: RecordingId) -> Option<&VoicemailRow> {
         let mut rows = self.messages.values();
         rows.find(|row| row.id == id && row.ended_at.is_some() && row.removal.is_none())
@@ -76,7 +76,7 @@ impl State {
         self.mailbox_spec(key)?.email.as_deref()
     }
 
-    /// The messages that are still to be sent by e-mail, each with the address that gets it.
+    /// Messages awaiting e-mail delivery, each with its recipient.
     pub fn voicemails_to_email(&self) -> impl Iterator<Item = (&VoicemailRow, &str)> {
         let is_due = |row: &&VoicemailRow| row.is_to_mail && !row.is_lost && row.removal.is_none();
         let rows = self.messages.values().filter(is_due);
@@ -93,14 +93,14 @@ impl State {
         self.rows_in(key).find(is_own)
     }
 
-    /// The voicemail and greetings that `site` would take out of use. Messages stay accessible while
-    /// their extension or queue remains, even without a mailbox.
+    /// The voicemail and greetings that applying `site` would orphan. Messages stay accessible while their extension or
+    /// queue remains, even without a mailbox.
     pub fn orphaned_voicemails(&self, site: &Site) -> impl Iterator<Item = &VoicemailRow> {
         let in_use = self.messages.values().filter(|row| row.removal.is_none());
         in_use.filter(|row| row.tenant == site.tenant && !has_owner(site, row))
     }
 
-    /// The voicemail and greetings that a handover takes out of use.
+    /// The voicemail and greetings that a name handover makes inaccessible.
     pub fn handed_over_voicemails(
         &self,
         tenant: &TenantId,

@@ -1,4 +1,4 @@
-//! Voicemail: queries of the state.
+//! State queries for voicemail.
 
 mod direct;
 pub mod mailbox;
@@ -35,7 +35,7 @@ impl State {
         total
     }
 
-    /// The operator, during the greeting and the recording.
+    /// The operator target, which is available during the greeting and the recording.
     pub fn deposit_operator(&self, call: &CallRow, deposit: &VoicemailDeposit) -> Option<&Target> {
         let is_offered = deposit.step == DepositStep::Greeted || call.caller_recording().is_some();
         self.site(&call.tenant)?.voicemail_operator(&deposit.mailbox).filter(|_| is_offered)
@@ -48,7 +48,7 @@ impl State {
         deposit.expected_digits()
     }
 
-    /// The keys that answer the present prompt.
+    /// The DTMF input that the current prompt expects.
     pub(crate) fn retrieval_expected_digits(&self, call: &CallRow, collecting: &VoicemailRetrieval) -> ExpectedInput {
         match collecting.step {
             RetrievalStep::Pin => {

@@ -1,4 +1,4 @@
-//! Keys of a talk: the actor says for whom each of them is.
+//! In-call DTMF: the actor routes each digit to the other party or to the PBX.
 
 use std::sync::atomic::Ordering;
 
@@ -26,7 +26,7 @@ async fn keys_go_to_the_other_party_unless_they_are_a_code() {
     let mut bench = Bench::new().await;
     let (call, caller, _) = bench.bridged().await;
     let (place, c) = ((call, caller), caller.n());
-    // Behind another key nothing is a code.
+    // A feature code is not recognised right after another digit.
     press(&bench, place, "5*2");
     let each = ["5", "*", "2"].map(|key| format!("keys {c} {key} OtherParty"));
     bench.expect(&each.each_ref().map(String::as_str)).await;
@@ -34,19 +34,19 @@ async fn keys_go_to_the_other_party_unless_they_are_a_code() {
     press(&bench, place, "*9");
     let both = format!("keys {c} *9 OtherParty");
     bench.expect(&[&both]).await;
-    // A key that may begin a code waits for a moment.
+    // A digit that may start a feature code is buffered briefly.
     sleep(DIALLING_PAUSE).await;
     let pressed_at = Instant::now();
     press(&bench, place, "*");
     bench.expect(&[&format!("keys {c} * OtherParty")]).await;
     let waited = pressed_at.elapsed();
     assert!((CODE_AWAITED..CODE_AWAITED * 2).contains(&waited));
-    // The code counts all the same.
+    // The feature code is still recognised.
     press(&bench, place, "2");
     bench.expect(&[&format!("keys {c} 2 Exchange")]).await;
 }
 
-/// Somebody at a screen does this, and the actor sees it.
+/// Commits an API action and wakes the actor.
 fn act(bench: &Bench, call: CallId, action: Action) {
     bench.commit(&Command::Act { id: String::new(), tenant: site::tenant(), action });
     bench.call_registry.wake(&Wake::Call(call));
@@ -69,7 +69,7 @@ async fn nobody_hears_the_rest_of_secret_digits() {
     bench.expect(&asked.each_ref().map(String::as_str)).await;
     press(&bench, place, "411");
     bench.expect(&[&format!("hear {c} silence")]).await;
-    // The question is taken back, and the caller types on.
+    // The capture is cancelled, but the caller keeps typing.
     act(&bench, call, Action::Reconnect { call });
     for key in ["7", "8"] {
         sleep(SECRET_REST / 2).await;
@@ -100,7 +100,7 @@ async fn caller_is_told_why_a_room_stays_closed() {
         press(&bench, place, wrong);
         bench.expect(&[&told]).await;
     }
-    // The question ends while the last PIN is not committed yet. That must not end what follows.
+    // The prompt ends before the last PIN is committed. That must not cut off the next announcement.
     bench.exchange.cut_off.store(true, Ordering::Release);
     press(&bench, place, "93");
     let question = Audio::Say(Language::En, Announcement::PinWrong(2));

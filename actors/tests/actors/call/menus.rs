@@ -1,4 +1,4 @@
-//! A caller in a menu or flow: the actor waits for keys, and commits whole answers.
+//! IVR menus and flows: the actor collects DTMF and commits completed inputs.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ fn prompt(sound: BlobId) -> Prompt {
     Prompt { sound, file: String::new(), text: None }
 }
 
-/// A flow at 5001 that asks for up to four digits, and goes on to a menu.
+/// A flow at 5001 that collects up to four digits, then routes to a menu.
 pub fn flow() -> Site {
     let mut site = site::site();
     let ask = CollectSpec {
@@ -56,7 +56,6 @@ fn pressed(key: char) -> LegEvent {
     LegEvent::Key(DtmfDigit::parse(key).expect("a key"))
 }
 
-/// The answers of the caller that are committed.
 fn chosen(bench: &Bench, call: CallId) -> Vec<String> {
     let state = bench.exchange.state();
     let state = state.read();
@@ -64,7 +63,7 @@ fn chosen(bench: &Bench, call: CallId) -> Vec<String> {
     visits.flat_map(|visit| visit.keys.clone()).collect()
 }
 
-/// The number of the present prompt, and the digits for it that are committed.
+/// The current prompt number, and the digits committed for it.
 fn asked(bench: &Bench, call: CallId) -> (u32, String) {
     let state = bench.exchange.state();
     let state = state.read();
@@ -92,20 +91,20 @@ async fn answers_are_complete_by_keys_and_pauses() {
     bench.expect(&[&format!("build_answer {c}")]).await;
     bench.event(call, caller, answer());
     bench.expect(&[&format!("answer {c}"), &plays]).await;
-    // The first digit stops the question, and a pause ends the answer.
+    // The first digit interrupts the prompt, and the inter-digit timeout completes the input.
     bench.event(call, caller, pressed('4'));
     bench.event(call, caller, pressed('2'));
     bench.expect(&[&stops]).await;
     assert!(chosen(&bench, call).is_empty(), "more digits may follow");
     soon(|| asked(&bench, call) == (1, String::from("42"))).await;
-    // A key that is no digit does not prolong the pause.
+    // `*` does not restart the inter-digit timeout.
     let typed_at = tokio::time::Instant::now();
     tokio::time::sleep(Duration::from_secs(2)).await;
     bench.event(call, caller, pressed('*'));
     bench.expect(&[&plays]).await;
     assert!(typed_at.elapsed() < Duration::from_secs(4));
     assert_eq!(chosen(&bench, call), ["42"]);
-    // The menu is over, and no key is pressed: it comes again.
+    // The menu prompt repeats when there is no input.
     let menu = Audio::MenuPrompt(MENU, 2);
     bench.event(call, caller, LegEvent::Played(menu));
     bench.expect(&[&stops, &plays]).await;
@@ -163,7 +162,7 @@ async fn secret_digits_are_checked_and_never_committed() {
     bench.expect(&[&format!("build_answer {c}")]).await;
     bench.event(call, caller, answer());
     bench.expect(&[&format!("answer {c}"), &plays]).await;
-    // The first PIN is wrong, so the question comes again. The second one leads to the menu.
+    // The first PIN is wrong, so the prompt repeats. The second one reaches the menu.
     for pin in ["4712", PIN] {
         for key in pin.chars() {
             bench.event(call, caller, pressed(key));
@@ -199,7 +198,7 @@ async fn look_up_that_hangs_delays_the_call_no_longer_than_allowed() {
     site.flows.insert("order".into(), FlowSpec::new(steps));
     let mut bench = Bench::with(site).await;
     let (_, caller) = bench.call("5001").await;
-    // The first answer leads on at once.
+    // The first lookup returns immediately.
     bench.expect(&["look up 1001"]).await;
     bench.expect(&["look up hangs"]).await;
     let asked_at = tokio::time::Instant::now();

@@ -1,4 +1,4 @@
-//! Callers who have proved nothing: the actor commits once that something has come from them.
+//! Guest callers: the actor commits a verification once their media arrives.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ async fn agent_is_rung_as_soon_as_a_stranger_is_heard() {
     let permit = bench.limiter.try_acquire().expect("there is room");
     bench.call_registry.admit(call, caller, permit).await;
     bench.event(call, caller, answer());
-    // The legs of this test say of each far end that it is heard.
+    // The fake legs report media from every far end.
     let rung = async {
         while legs() < 2 {
             tokio::time::sleep(Duration::from_millis(1)).await;

@@ -1,4 +1,4 @@
-//! The agent's leg of a talk has ended: which callers stay on the line.
+//! Cases in which the caller stays on the line after the agent's leg ends.
 
 use strowger_actors::ports::LegEvent;
 use strowger_model::call::Cause;
@@ -8,7 +8,7 @@ use strowger_model::ids::{BlobId, CallId, LegId, QueueName};
 use super::menus::flow;
 use super::{Bench, answer, ended};
 
-/// A caller from the queue who talks with Eve.
+/// A queue caller bridged to Eve.
 async fn talk(bench: &mut Bench) -> (CallId, LegId, LegId) {
     let (call, caller, far) = bench.queued().await;
     let (c, f) = (caller.n(), far.n());

@@ -1,4 +1,4 @@
-//! Legs played by a test: they tell it each request they get.
+//! Fake legs that report each request to the test.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,24 +14,24 @@ use strowger_model::pbx::transfer::TransferReport;
 use strowger_model::time::TimeMs;
 use tokio::sync::mpsc;
 
-/// Requests to the legs about an end that is committed.
+/// Prefix of requests that report a committed leg end.
 pub const KNOWN: &str = "end is known";
 
 /// The wall clock of the node.
 pub const NOW: TimeMs = TimeMs(1_000_000);
 
-/// The word for telling the legs about keys.
+/// Prefix of DTMF routing requests.
 const KEYS: &str = "keys";
 
-/// True for what follows every end or key. Few tests are about it.
+/// Whether a request follows every leg end or digit. Most tests ignore these.
 pub fn is_common(told: &str) -> bool {
     told.starts_with(KNOWN) || told.starts_with(KEYS)
 }
 
-/// A key that is looked up and never answered. All others are found.
+/// A lookup key that never gets a response. All others are found.
 pub const HANGS: &str = "hangs";
 
-/// The only secret digits that are right.
+/// The only valid PIN.
 pub const PIN: &str = "4711";
 
 /// Reports each request it gets.

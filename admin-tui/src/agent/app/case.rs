@@ -1,5 +1,4 @@
-//! The fields of a new case: they follow its subject, one after the other. Enter goes on without one, and Esc leaves out the
-//! rest.
+//! Prompts for the fields of a new case in turn, after its subject. Enter skips a field, and Esc skips the rest.
 
 use strowger_api::KindField;
 
@@ -15,7 +14,7 @@ impl App {
         kind.fields.get(self.talk.place)
     }
 
-    /// Goes on with the field at a place. Behind the last one, letters are keys again.
+    /// Moves to the field at `index`. After the last field, returns to normal mode.
     pub(super) fn begin_case_field(&mut self, place: usize) {
         self.talk.place = place;
         let name = self.case_field().map(|field| field.name.clone());
@@ -31,8 +30,8 @@ impl App {
         };
     }
 
-    /// The answers among which a digit chooses, each with the text that is written down: the words of the site, or things
-    /// that the customer has.
+    /// The options for the current field, as label and stored value: the configured choices, or the customer's linked
+    /// records.
     pub(super) fn case_choices(&self) -> Vec<(String, String)> {
         let Some(field) = self.case_field() else {
             return Vec::new();
@@ -52,7 +51,7 @@ impl App {
         found
     }
 
-    /// Writes the field down, and goes on with the next one. An empty text leaves it out.
+    /// Sets the field and moves to the next one. Empty text omits it.
     pub(super) fn write_case_field(&mut self, text: String, now: i64) {
         if let Some(name) = self.case_field().map(|field| field.name.clone()) {
             self.talk.set_case_field(name, text, now);

@@ -1,5 +1,4 @@
-//! Keys that are about the customer rather than the phone: the offer, the question for a missing field, cases, and calls
-//! for campaigns and leads.
+//! Customer-related shortcuts, as opposed to call control: offers, missing fields, cases, and campaign and lead calls.
 
 use strowger_api::{Action, Case, CaseRequest};
 
@@ -18,7 +17,7 @@ impl App {
         match act {
             AgentKeyAction::Taken => return give(answered("taken")),
             AgentKeyAction::Declined => return give(answered("declined")),
-            // Most sites have one kind.
+            // Most sites have only one capture, so there is nothing to select.
             AgentKeyAction::Secret if self.desk.secrets.len() < 2 => {
                 return give(Action::CallSecret { call, secret: None });
             }
@@ -35,7 +34,7 @@ impl App {
                 let case = self.cases.selected(&self.desk);
                 return self.change_case(CaseRequest {
                     step: Some(String::new()),
-                    // A second press before the answer does not go a step further.
+                    // The version check stops a second press before the response from skipping a step.
                     version: case.map(|case| case.version),
                     ..CaseRequest::default()
                 });
@@ -70,8 +69,7 @@ impl App {
         Vec::new()
     }
 
-    /// Goes to the question for the missing field, or else for one that may be old. An answer that was not taken is still
-    /// there.
+    /// Prompts for the first missing field, or else the first unconfirmed one. An unsaved answer is kept.
     fn begin_answer(&mut self) {
         let standing = self.desk.card.as_ref().map(|card| &card.standing);
         let wanted = standing.and_then(|one| one.missing.first().or(one.unconfirmed.first()));
@@ -89,7 +87,7 @@ impl App {
         };
     }
 
-    /// The names among which a digit chooses for such a key.
+    /// The option labels for a customer action.
     pub(super) fn choices_for_customer(&self, act: AgentKeyAction) -> Vec<String> {
         let word = |text: Text| text.say(self.language).to_owned();
         match act {
@@ -126,7 +124,7 @@ impl App {
         }
     }
 
-    /// A digit has chosen. `None` if nothing stands at this place.
+    /// Applies the option at `index`; `None` if there is none.
     pub(super) fn pick_for_customer(&mut self, act: AgentKeyAction, place: usize, now: i64) -> Option<Vec<Effect>> {
         let name = self.choices_for_customer(act).into_iter().nth(place)?;
         match act {
@@ -181,7 +179,7 @@ impl App {
         Some(Vec::new())
     }
 
-    /// A text for such a key was typed.
+    /// Submits the text entered for a customer action.
     pub(super) fn typed_for_customer(&mut self, act: AgentKeyAction, text: String, now: i64) -> Vec<Effect> {
         match act {
             AgentKeyAction::CallAgain => {
@@ -200,7 +198,7 @@ impl App {
             }
             _ => {}
         }
-        // It stays until the exchange has it.
+        // Kept until the server has stored it.
         self.cases.note.clone_from(&text);
         self.change_case(CaseRequest { note: Some(text), ..CaseRequest::default() })
     }
@@ -224,7 +222,7 @@ impl App {
         rest.map(|action| Effect::Give(vec![action])).collect()
     }
 
-    /// Sends the last words, and ends the program.
+    /// Flushes unsaved input and quits.
     pub(super) fn quit(&mut self) -> Vec<Effect> {
         let mut last = match self.send_note() {
             Some(Effect::Give(note)) => note,
@@ -239,7 +237,7 @@ impl App {
         id.map(Effect::Open).into_iter().collect()
     }
 
-    /// Changes the case that the agent has meant.
+    /// Edits the case that was selected when editing began.
     fn change_case(&self, wish: CaseRequest) -> Vec<Effect> {
         let case = self.cases.meant.clone();
         let change = case.map(|case| Effect::Change(case.into(), Box::new(wish)));

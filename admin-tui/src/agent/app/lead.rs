@@ -1,6 +1,5 @@
-//! A lead in a talk: a digit says how serious it is, then the product is looked for, then a note follows, and the day on
-//! which to go on. Each is saved at once, and Esc leaves out the rest. And the answers to questions, which are counted
-//! when they are read.
+//! Lead capture during a call: interest level, product search, note, and follow-up date. Each is saved immediately, and
+//! Esc skips the rest. Also handles FAQ results, whose views are counted.
 
 use strowger_api::{Action, DeskProduct, DueLead, Faq};
 
@@ -9,7 +8,7 @@ use super::super::words::Text;
 use super::{App, Effect, Mode, give};
 use crate::error::Failure;
 
-/// The command that saves a part of a lead.
+/// The command that saves one field of a lead.
 fn part(call: String, act: AgentKeyAction, text: String) -> Action {
     let own = |part: AgentKeyAction| (act == part).then(|| text.clone());
     Action::Lead {
@@ -29,7 +28,7 @@ pub fn lead_summary(lead: &DueLead) -> String {
 }
 
 impl App {
-    /// Begins a lead, or goes on with it.
+    /// Starts or resumes lead capture.
     pub(super) fn begin_lead(&mut self) {
         let is_asked = !self.interest_levels().is_empty();
         self.mode = match is_asked {
@@ -38,20 +37,20 @@ impl App {
         };
     }
 
-    /// The words for how serious a lead is; none once one was chosen.
+    /// The selectable interest levels; empty once one is set.
     pub(super) fn interest_levels(&self) -> Vec<String> {
         let lead = self.desk.call.as_ref().and_then(|call| call.lead.as_ref());
         let lead = lead.filter(|lead| lead.interest.is_none());
         lead.map_or_else(Vec::new, |lead| lead.interests.clone())
     }
 
-    /// Saves something that was chosen or typed for the lead. The call may be over by now.
+    /// Saves a lead field. The call may have ended by now.
     pub(super) fn write_lead(&mut self, act: AgentKeyAction, text: String) -> Vec<Effect> {
         self.advance_lead(act);
         give(part(self.note.call.clone(), act, text))
     }
 
-    /// Goes on with the part of the lead that follows `done`, prefilled with what is saved.
+    /// Moves to the lead field after `completed`, prefilled with its saved value.
     fn advance_lead(&mut self, done: AgentKeyAction) {
         let lead = self.desk.call.as_ref().and_then(|call| call.lead.as_ref());
         let (next, text) = match done {
@@ -63,8 +62,7 @@ impl App {
         self.mode = Mode::Typing(next, text.unwrap_or_default());
     }
 
-    /// Enter was pressed and nothing was typed. A lead goes on without a product, and without a note, and a case without
-    /// the field.
+    /// Handles Enter on empty input, which skips a lead's product or note, or a case field.
     pub(super) fn submit_empty(&mut self, act: AgentKeyAction, now: i64) -> Vec<Effect> {
         match act {
             AgentKeyAction::CaseField => self.write_case_field(String::new(), now),
@@ -80,7 +78,7 @@ impl App {
         found: Result<Vec<DeskProduct>, Failure>,
         now: i64,
     ) -> Vec<Effect> {
-        // The agent has gone on with something else, or the next call is there.
+        // Ignores the results if the agent has moved on or the call has changed.
         let is_over = self.desk.call.is_none() || call != self.note.call;
         if self.mode != Mode::Keys || is_over {
             return Vec::new();
@@ -102,8 +100,7 @@ impl App {
         Vec::new()
     }
 
-    /// Another call is there, or the phone rings: what follows does not belong to the lead any more. A note that is being
-    /// typed is saved as it is.
+    /// Ends lead capture because the call has changed or the phone rings. A partly typed note is saved as is.
     pub(super) fn leave_lead(&mut self, now: i64) {
         if let Mode::Typing(AgentKeyAction::LeadNote, text) = &self.mode {
             let lead = part(self.note.call.clone(), AgentKeyAction::LeadNote, text.clone());
@@ -122,7 +119,8 @@ impl App {
         }
     }
 
-    /// A lead was not taken. It is sent again if no node has answered; a note or a day that was refused can be corrected.
+    /// Handles a failed lead command: retries it if no node responded, or reopens a rejected note or date for
+    /// correction.
     pub(super) fn lead_failed(&mut self, actions: &[Action], is_silence: bool, again: i64) {
         let [lead @ Action::Lead { note, next, .. }] = actions else {
             return;
@@ -144,7 +142,7 @@ impl App {
         }
     }
 
-    /// Answers to a question were found. The best one stands there whole, and counts as read.
+    /// Shows FAQ results. The best match is shown in full, and counts as viewed.
     pub(super) fn faq_loaded(&mut self, found: Result<Vec<Faq>, Failure>, now: i64) -> Vec<Effect> {
         let found = match found {
             Ok(found) => found,

@@ -44,7 +44,7 @@ impl App {
         }
     }
 
-    /// Submits an outcome. With fields missing, a request that also ends wrap-up would be refused whole.
+    /// Submits an outcome. With required fields missing, a request that also ends wrap-up would be rejected entirely.
     pub(super) fn submit_outcome(&mut self, outcome: String, note: Option<String>) -> Effect {
         let mut actions = self.talk.submit(Some(outcome), note);
         if let Some(Action::EndTalk { done, .. }) = actions.last_mut() {

@@ -1,15 +1,15 @@
-//! The script of a talk: digits choose the answers of the other party, and these are written down with the call.
+//! The agent script: digits select the customer's answers, which are stored with the call.
 
 use strowger_api::Action;
 
 use super::super::desk::{ScriptProgress, current_step, script_answers};
 use super::{App, Effect, NOTE_AGAIN_MS};
 
-/// Answers of a script that the exchange keeps.
+/// The maximum number of script answers that the server stores.
 const ANSWERS_MAX: usize = 30;
 
 impl App {
-    /// Goes on in the script, and sends all answers so far.
+    /// Advances the script and sends all answers so far.
     pub(super) fn advance_script(&mut self, place: usize) -> Vec<Effect> {
         let desk = &self.desk;
         let step = current_step(desk, &self.followed);
@@ -31,8 +31,8 @@ impl App {
         Action::Script { call, script, answers }
     }
 
-    /// Takes in what came of a command. One with fewer answers may have overtaken the last one, and a command can be
-    /// lost with its node. Then all answers are sent once more.
+    /// Handles the result of a script command. All answers are resent if an older, shorter command may have overtaken
+    /// the latest, or if the command was lost in a node failure.
     pub(super) fn script_path_sent(&mut self, given: &Action, is_taken: bool, is_silence: bool, now: i64) {
         if !matches!(given, Action::Script { call, .. } if *call == self.followed.call) {
             return;
@@ -44,7 +44,7 @@ impl App {
         }
     }
 
-    /// The answers that are to be sent once more by now.
+    /// Resends the script answers if a retry is due.
     pub(super) fn retry_script_path(&mut self, now: i64) -> Option<Effect> {
         let due = self.way_due.take_if(|due| *due <= now);
         due.map(|_| Effect::Give(vec![self.way()]))

@@ -1,5 +1,5 @@
-//! Letters: they are keys, or belong to a text. A letter that may belong to a text presses no key, also when the text has
-//! just lost its place because the call is over or the next one rings.
+//! Distinguishes shortcuts from text input. A character that may be part of typed text never triggers a shortcut, even
+//! if its input field has just closed because the call ended or the next one is ringing.
 
 use super::super::desk::{DeskStage, child_outcomes, current_step};
 use super::super::keys::{self, AgentKeyAction};
@@ -10,13 +10,14 @@ use super::{
 };
 
 impl App {
-    /// The agent has ended a text, or given it up: the next letter is a key.
+    /// The agent has confirmed or cancelled the input, so the next key is a shortcut.
     pub(super) fn end_input(&mut self, now: i64) {
         self.mode = Mode::Keys;
         self.typed_at = now - TYPING_MS;
     }
 
-    /// The call of a text is over. Its last words are on their way, and what the agent still types presses no key.
+    /// The call for the current input has ended. Its text has been flushed, and further typing must not trigger
+    /// shortcuts.
     pub(super) fn expire_input(&mut self) {
         match self.mode {
             Mode::Case | Mode::Missing => self.mode = Mode::Over,
@@ -32,7 +33,7 @@ impl App {
         }
     }
 
-    /// Gives up a choice or a text. If the text was begun, its rest presses no key.
+    /// Cancels a selection or text input. If typing had begun, the rest of it does not trigger shortcuts.
     pub(super) fn cancel_input(&mut self) {
         self.mode = match &self.mode {
             Mode::Keys | Mode::Choice(_) => Mode::Keys,
@@ -41,7 +42,7 @@ impl App {
         };
     }
 
-    /// The phone begins to ring. The next key is to answer the call, unless the agent is in the middle of a text.
+    /// The phone starts ringing. Closes the input so that the next key can answer, unless the agent is still typing.
     pub(super) fn yield_to_ringing(&mut self) {
         match &self.mode {
             Mode::Note => {}
@@ -51,14 +52,14 @@ impl App {
         }
     }
 
-    /// True while the agent types the note of a call that has made room for another one.
+    /// True while the agent is still typing the previous call's note.
     pub fn is_editing_previous_note(&self) -> bool {
         let call = self.desk.call.as_ref();
         call.is_some_and(|call| call.id != self.note.call)
     }
 
-    /// Begins another note if there is another call, and sends what was typed last for the old one. A note that is
-    /// being typed stays with its call until the agent ends it.
+    /// Starts a new note when the call changes, and flushes the old one. A note that is being typed stays with its call
+    /// until the agent closes it.
     pub(super) fn begin_note(&mut self) -> Option<Effect> {
         let Some(call) = self.desk.call.clone() else {
             self.expire_input();
@@ -73,14 +74,14 @@ impl App {
         last
     }
 
-    /// The agent leaves the note. It is sent, and the next one is about the call that is there now.
+    /// Closes and sends the note. The next note is for the current call.
     pub(super) fn end_note(&mut self, now: i64) -> Vec<Effect> {
         self.end_input(now);
         let last = self.send_note();
         last.into_iter().chain(self.begin_note()).collect()
     }
 
-    /// A key that does something by itself, unless it belongs to a text.
+    /// Runs a shortcut, unless the key may be part of typed text.
     pub(super) fn press_shortcut(&mut self, letter: char, now: i64) -> Vec<Effect> {
         if letter == '?' {
             self.tell(self.say(Text::KeysAbove).to_owned(), false, now);
@@ -91,21 +92,21 @@ impl App {
         self.press(letter, now)
     }
 
-    /// True for a key that may be part of a text, since it follows a letter that is no key within a second. It does
-    /// nothing before it is pressed once more, without haste and without another letter between.
+    /// True for a shortcut that may be text, because it follows a non-shortcut character within a second. It takes
+    /// effect only when pressed again, after a short delay and with no other key in between.
     fn is_typed(&mut self, letter: char, now: i64) -> bool {
         let is_calm = now - self.typed_at >= TYPING_MS;
         if !self.is_key(letter, now) {
-            // No text begins with a blank.
+            // Text never starts with a space.
             if letter != ' ' || !is_calm {
                 self.typed_at = now;
             }
             self.doubted = None;
             return false;
         }
-        // These begin a text themselves. In its place, the letters that follow press no key.
+        // These open a text input themselves, which absorbs the characters that follow.
         let begins_text = matches!(letter, 'n' | 'f');
-        // Somebody in a hurry presses it again and again: the first time counts.
+        // With rapid repeated presses, the delay is measured from the first.
         let first = self.doubted.filter(|(before, _)| *before == letter);
         let is_sure = first.is_some_and(|(_, at)| now - at >= TWICE_MS);
         if is_calm || is_sure || begins_text {
@@ -123,7 +124,7 @@ impl App {
         true
     }
 
-    /// True for a letter that does something by itself now.
+    /// True if `c` is currently a shortcut.
     fn is_key(&self, letter: char, now: i64) -> bool {
         let is_there = |wanted: char| keys::available_keys(&self.desk).any(|key| key.letter == wanted);
         match (letter, place(letter)) {
@@ -133,7 +134,7 @@ impl App {
         }
     }
 
-    /// True if a digit chooses something: an outcome, a case, or an answer in the script.
+    /// True if a digit selects something: an outcome, a case or a script answer.
     fn has_choice(&self, place: usize) -> bool {
         let desk = &self.desk;
         if DeskStage::from_desk(desk) == DeskStage::WrapUp {

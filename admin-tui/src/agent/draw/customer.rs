@@ -1,5 +1,5 @@
-//! The part of the screen that is about the customer: what to offer, the question for a missing field, open cases and
-//! purchases; and between calls the agent's own cases and leads, and why there is no next call for a campaign.
+//! The customer section of the screen: the offer, missing field prompts, open cases and purchases. Between calls it
+//! shows the agent's own cases and leads, and the campaign status.
 
 use ratatui::style::Style;
 use strowger_api::{Case, ComputedValue, DeskRecord, DeskTask};
@@ -13,10 +13,10 @@ use super::super::words::Text;
 use super::{AgentTheme, Row, moment, rule};
 use crate::text::{non_empty, sanitise, width};
 
-/// Cases that digits can choose.
+/// The number of cases that digit keys can select.
 const DIGITS: usize = 9;
 
-/// The keys among these that are there now, with their words.
+/// The shortcuts currently available for these actions, with their labels.
 fn keys_of(app: &App, acts: &[AgentKeyAction]) -> Vec<(char, String)> {
     let keys = keys::available_keys(&app.desk).filter(|key| acts.contains(&key.act));
     let keys = keys.map(|key| {
@@ -26,7 +26,7 @@ fn keys_of(app: &App, acts: &[AgentKeyAction]) -> Vec<(char, String)> {
     keys.collect()
 }
 
-/// Everything about the customer that has to be seen before the last contacts.
+/// The customer rows that are shown above the recent contacts.
 pub(super) fn rows(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
     let desk = &app.desk;
     if desk.call.is_none() {
@@ -58,7 +58,7 @@ pub(super) fn rows(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
     if let Some(known) = known.filter(|_| !is_asking) {
         let (value, right) = (known.value.as_deref(), Text::StillRight.say(app.language));
         let text = format!(" ? {}: {}   {right}", known.title, value.unwrap_or_default());
-        // With a missing field above it, the key for answers belongs to that.
+        // If a missing field is shown above, the answer shortcut belongs to it.
         let acts = match missing {
             Some(_) => &[AgentKeyAction::Confirm][..],
             None => &[AgentKeyAction::Confirm, AgentKeyAction::Fill][..],
@@ -85,7 +85,7 @@ pub(super) fn required(app: &App) -> Option<Row> {
     (!titles.is_empty()).then(|| Row::Told(text, Vec::new()))
 }
 
-/// Whether the secret digits were right for which the agent has asked, the last ones first.
+/// The results of secure DTMF captures, newest first.
 fn secrets(app: &App) -> Option<Row> {
     let given = app.desk.call.as_ref()?.secrets.iter().rev();
     let told = given.map(|one| {
@@ -103,7 +103,7 @@ fn secrets(app: &App) -> Option<Row> {
     (!told.is_empty()).then(|| Row::Told(format!(" * {}", told.join("   ")), Vec::new()))
 }
 
-/// The lead that was written down in this talk.
+/// The lead captured during this call.
 fn lead(app: &App) -> Option<Row> {
     let lead = app.desk.call.as_ref()?.lead.as_ref()?;
     let product = lead.product.as_ref().map(|one| one.name.clone());
@@ -114,7 +114,7 @@ fn lead(app: &App) -> Option<Row> {
     (!parts.is_empty()).then(|| Row::Told(text, Vec::new()))
 }
 
-/// A text with its keys: behind it if there is room, else in the next line.
+/// Text with its shortcuts, on the same line if they fit and otherwise on the next.
 fn told(text: String, keys: Vec<(char, String)>, columns: usize) -> Vec<Row> {
     let wide = |text: &str| width(&sanitise(text));
     let used = keys.iter().map(|(_, word)| wide(word) + 2).sum::<usize>();
@@ -124,7 +124,7 @@ fn told(text: String, keys: Vec<(char, String)>, columns: usize) -> Vec<Row> {
     vec![Row::Told(text, Vec::new()), Row::Keys(keys)]
 }
 
-/// A value that tells something.
+/// Formats a computed value, unless it is empty, zero or "no".
 fn worth(value: &ComputedValue) -> Option<String> {
     let is_seen = !matches!(value.value.as_str(), "" | "0" | "no");
     is_seen.then(|| format!("{}: {}", value.title, value.value))
@@ -143,7 +143,7 @@ fn will_be_called(app: &App, at: &str) -> String {
     format!("{} {at}", Text::WillBeCalled.say(app.language))
 }
 
-/// A case in a line: late or not, what, for whom or by whom, the step, and the next date.
+/// A one-line case summary: overdue flag, subject, customer or owner, step and due time.
 fn case_line(app: &App, case: &Case) -> String {
     let language = app.language;
     let late = is_overdue(case, &app.desk.at);
@@ -161,7 +161,7 @@ fn case_line(app: &App, case: &Case) -> String {
     parts.collect::<Vec<_>>().join("   ")
 }
 
-/// The case and the next call that the agent has begun to write.
+/// The draft case and follow-up call.
 fn unfinished(app: &App) -> Option<Row> {
     let talk = &app.talk;
     let kind = talk.case.as_ref().and_then(|case| case.kind.as_ref());
@@ -180,7 +180,7 @@ fn unfinished(app: &App) -> Option<Row> {
     (!parts.is_empty()).then(|| Row::Told(format!(" + {}", parts.join("   ")), Vec::new()))
 }
 
-/// The question that is being answered.
+/// The prompt for the customer field that is being entered.
 pub(super) fn question(app: &App, look: AgentTheme) -> Row {
     let Some(asked) = &app.talk.asked else {
         return Row::Line(String::new(), look.strong());
@@ -217,7 +217,7 @@ pub(super) fn lead_columns(app: &App, columns: usize) -> Vec<Row> {
     lines.iter().map(|line| Row::Line(format!(" {line}"), Style::new())).collect()
 }
 
-/// The newest things that belong to the customer: a line each, or with all fields.
+/// The customer's newest records, one per line, with all fields if expanded.
 pub(super) fn records(app: &App, columns: usize) -> Vec<Row> {
     let records = app.desk.card.iter().flat_map(|card| &card.records);
     let line = |record: &DeskRecord| {
@@ -232,7 +232,7 @@ pub(super) fn records(app: &App, columns: usize) -> Vec<Row> {
     };
     let mut rows: Vec<Row> = Vec::new();
     for record in records {
-        // The key stands at the first one.
+        // The shortcut is shown on the first record only.
         let keys = match rows.is_empty() {
             true => keys_of(app, &[AgentKeyAction::Records]),
             false => Vec::new(),
@@ -242,7 +242,7 @@ pub(super) fn records(app: &App, columns: usize) -> Vec<Row> {
     rows
 }
 
-/// Between calls: calls for campaigns, and the agent's own cases.
+/// Between calls: the campaign status, and the agent's own leads and cases.
 fn at_rest(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
     let (desk, language) = (&app.desk, app.language);
     let stage = DeskStage::from_desk(desk);

@@ -1,4 +1,4 @@
-//! Marks that supervisors have left on recordings of the agent's talks, between calls.
+//! Supervisor reviews of the agent's recordings, shown between calls.
 
 use ratatui::style::Style;
 use strowger_api::Recording;
@@ -7,7 +7,7 @@ use super::super::app::App;
 use super::super::words::Text;
 use super::{AgentTheme, Row, folded, moment, rule};
 
-/// The marks, the latest one first.
+/// The reviews, newest first.
 pub(super) fn rows(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
     let desk = &app.desk;
     let unread = desk.unread_reviews.filter(|count| *count > 0);
@@ -23,7 +23,7 @@ pub(super) fn rows(app: &App, columns: usize, look: AgentTheme) -> Vec<Row> {
     [heading].into_iter().chain(lines).collect()
 }
 
-/// A mark with its sentence, and the talk that it is about.
+/// A review's score and comment, and the call that it is about.
 fn told(app: &App, recording: &Recording) -> Option<String> {
     let review = recording.review.as_ref()?;
     let when = moment(app, &recording.began_at).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! The work on customers: what to offer and to ask, cases of a talk, the agent's own cases, and calls for campaigns.
+//! Customer features: offers, missing fields, cases during and between calls, and campaign calls.
 
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use serde_json::{Value, json};
@@ -19,7 +19,7 @@ fn case(id: &str, subject: &str, due: &str) -> Value {
         "owner": "team:service", "due_at": due, "name": "Anna Meyer", "step": "Answer", "version": 3})
 }
 
-/// A talk with a customer of whom everything is known but the region.
+/// Adds a full customer record that lacks only the region.
 fn known(mut desk: Value) -> Value {
     desk["card"]["standing"] = json!({
         "missing": [{"name": "region", "title": "Region", "ask": "In which region do you live?"}],
@@ -40,7 +40,7 @@ fn known(mut desk: Value) -> Value {
     desk
 }
 
-/// The wish for a new complaint.
+/// A request for a new complaint.
 fn complaint(subject: &str) -> CaseRequest {
     CaseRequest { kind: Some("complaint".to_owned()), subject: Some(subject.to_owned()), ..CaseRequest::default() }
 }
@@ -123,7 +123,7 @@ fn case_is_saved_as_typed_and_ends_with_the_outcome() {
     assert_eq!(station.commands(Msg::Tick), [saved]);
     assert!(station.commands(Msg::Tick).is_empty(), "once");
     assert!(station.keys(" again").is_empty());
-    // This desk was asked for before the last words: they stay.
+    // This desk predates the latest input, which must be kept.
     station.read("127.0.0.1", known(wrap_up()));
     station.keys("\n");
     let end = ended("order", Some(complaint("It leaks again")));
@@ -166,7 +166,7 @@ fn fields_of_a_new_case_follow_its_subject() {
 fn time_for_a_call_follows_the_case_without_delay() {
     let mut station = Station::at(known(wrap_up()));
     let promised = CaseRequest { call_back: Some("2026-12-24T07:32:07Z".to_owned()), ..complaint("It leaks") };
-    // The digit chooses the time, and not an outcome.
+    // The digit selects the time, not an outcome.
     let wanted = [complaint("It leaks"), promised].map(|case| draft(Some(case), None));
     assert_eq!(station.keys("k1It leaks\u{1b}l1"), wanted);
 }
@@ -219,7 +219,7 @@ fn missing_field_is_answered_where_it_is_asked() {
     assert_eq!(Station::at(desk).keys("e2"), [answer("south")]);
 }
 
-/// A lead of which only this is written.
+/// A lead command with only these fields set.
 fn lead(interest: Option<&str>, product: Option<&str>, note: Option<&str>) -> Action {
     Action::Lead {
         call: "call_1".to_owned(),
@@ -231,7 +231,7 @@ fn lead(interest: Option<&str>, product: Option<&str>, note: Option<&str>) -> Ac
     }
 }
 
-/// A talk in which a lead can be written down.
+/// A connected call that allows lead capture.
 fn with_lead() -> Value {
     let mut desk = known(in_call("talking"));
     desk["can"] = json!(["lead", "note"]);

@@ -1,4 +1,5 @@
-//! Letters that belong to a text press no key, whatever the call does meanwhile; and keys stand out from their words.
+//! Typed text never triggers shortcuts, whatever happens to the call, and shortcut keys are highlighted against their
+//! labels.
 
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
@@ -10,7 +11,7 @@ use super::super::app::{Mode, Msg};
 use super::super::draw::{self, AgentTheme};
 use super::{CAN, Station, at_rest, in_call, ringing, wrap_up};
 
-/// The agent has called somebody, whose phone rings.
+/// An outbound call that is ringing at the far end.
 fn dials() -> Value {
     let mut desk = in_call("ringing");
     desk["call"]["direction"] = json!("out");
@@ -51,7 +52,7 @@ fn wanted_key_counts_soon_after_a_slip() {
     assert!(station.keys("zx").is_empty());
     let last = station.screen(80, 24).pop().expect("a line");
     assert!(last.contains("again to confirm"), "{last}");
-    // In a hurry it is pressed again and again.
+    // Rapid repeated presses.
     let pressed = [150, 150].map(|ms| {
         station.now += ms;
         station.keys("x").len()
@@ -106,7 +107,7 @@ fn note(call: &str, text: &str) -> Action {
 
 #[test]
 fn note_stays_with_its_call_when_the_next_one_comes() {
-    // A phone may pick up by itself.
+    // The phone may auto-answer.
     for state in ["offered", "talking"] {
         let mut station = Station::at(wrap_up());
         station.keys("ndo not give hi");

@@ -12,7 +12,7 @@ use crate::error::{Exit, Failure};
 use crate::render::shape;
 use crate::text::sanitise;
 
-/// Verbs of agents.
+/// Agent subcommands.
 #[derive(Debug, Subcommand)]
 pub enum AgentVerb {
     /// List entries
@@ -49,7 +49,7 @@ pub enum AgentVerb {
         /// Agent ID or name
         id: String,
     },
-    /// Start Wrap-up, at once or after the agent's current call
+    /// Start Wrap-up, immediately or after the agent's current call
     WrapUp {
         /// Agent ID or name
         id: String,
@@ -88,12 +88,12 @@ pub enum AgentVerb {
     Edit(ObjectVerb),
 }
 
-/// How much of a name is enough.
+/// How an agent name is matched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NameMatchMode {
-    /// The beginning, if only one agent fits: nothing is changed.
+    /// A unique prefix, for read-only commands.
     Beginning,
-    /// The whole name.
+    /// The full name.
     Name,
 }
 
@@ -129,7 +129,7 @@ pub fn run(session: &Session, verb: AgentVerb) -> Result<Exit, Failure> {
     }
 }
 
-/// Runs a command for the agent with this id. If the exchange knows none, the word is taken for a name.
+/// Runs a command for the agent with this id. If there is none, `query` is resolved as a name.
 pub(crate) fn run_for_agent(
     session: &Session,
     wanted: &str,
@@ -137,7 +137,7 @@ pub(crate) fn run_for_agent(
     run: impl Fn(&str) -> Result<Exit, Failure>,
 ) -> Result<Exit, Failure> {
     match run(wanted) {
-        // Somebody who does not see all agents is refused instead.
+        // A user who cannot see all agents gets a refusal instead of "not found".
         Err(failure) if matches!(failure.exit(), Exit::NotFound | Exit::Refused) => {
             let agents = session.client.call(ops::agent_list().json_items()).unwrap_or_default();
             match named(&agents, wanted, fits)? {
@@ -156,7 +156,7 @@ fn known(agents: &[Value]) -> impl Iterator<Item = NameCandidate<'_>> {
     })
 }
 
-/// Adds the agents whom a part of a name fits to the answer that there is no such agent.
+/// Adds the agents that match a partial name to a "not found" error, as suggestions.
 fn with_fitting(mut failure: Failure, agents: &[Value], wanted: &str) -> Failure {
     let fitting = match NameMatch::resolve(wanted, known(agents)) {
         NameMatch::One(id) if id != wanted => known(agents).filter(|one| one.id == id).collect(),
@@ -169,10 +169,10 @@ fn with_fitting(mut failure: Failure, agents: &[Value], wanted: &str) -> Failure
     failure
 }
 
-/// The id of the only agent whom a word means; `None` if it is an id, or means nobody.
+/// Resolves a name to an agent id; `None` if `query` is already an id, or matches no agent.
 ///
 /// # Errors
-/// Several agents fit.
+/// Fails if several agents match.
 fn named(agents: &[Value], wanted: &str, fits: NameMatchMode) -> Result<Option<String>, Failure> {
     let known = known(agents);
     let found = match fits {

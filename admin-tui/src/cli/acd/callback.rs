@@ -6,7 +6,7 @@ use strowger_api::Action;
 use crate::cli::Session;
 use crate::error::{Exit, Failure};
 
-/// Verbs of callbacks.
+/// Callback subcommands.
 #[derive(Debug, Subcommand)]
 pub enum CallbackVerb {
     /// Cancel a callback, even while it is being dialled

@@ -14,7 +14,7 @@ use crate::cli::listing::{self, GenericListArgs};
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
-/// Verbs of outage mode.
+/// Outage mode subcommands.
 #[derive(Debug, Subcommand)]
 pub enum OutageVerb {
     /// Start outage mode, or update the outage with the same filters
@@ -30,7 +30,7 @@ pub enum OutageVerb {
     },
 }
 
-/// The notice, and the calls that hear it.
+/// The outage notice, and filters for the calls that it plays to.
 #[derive(Debug, clap::Args)]
 pub struct StartArgs {
     /// Notice to speak with TTS

@@ -11,7 +11,7 @@ use crate::cli::site::edit;
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
-/// Verbs of queues.
+/// Queue subcommands.
 #[derive(Debug, clap::Subcommand)]
 pub enum QueueVerb {
     /// List queues
@@ -24,17 +24,17 @@ pub enum QueueVerb {
     },
     /// Print queue calls in Asterisk's queue_log format, with the sign-ins and pauses of the last 24 hours
     Log(queue_log::LogArgs),
-    /// Add an agent to a queue, permanently or as a loan
+    /// Add an agent to a queue, permanently or temporarily
     AddAgent {
         /// Queue name
         queue: String,
         /// Agent ID or name
         agent: String,
-        /// Lend the agent for this long, such as 30m or 1h, waiving the queue's skills
+        /// Assign the agent for this long, such as 30m or 1h, waiving the queue's skills
         #[arg(long = "for", value_name = "TIME", value_parser = crate::text::duration_s)]
         for_s: Option<u64>,
     },
-    /// Remove an agent from a queue, or end a loan
+    /// Remove an agent from a queue, or end a temporary assignment
     RemoveAgent {
         /// Queue name
         queue: String,

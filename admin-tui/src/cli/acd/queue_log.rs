@@ -55,7 +55,7 @@ pub fn run(session: &Session, mut args: LogArgs) -> Result<Exit, Failure> {
     }
 }
 
-/// Returns the lines and the end of their period. They are buffered, so that a retry repeats none.
+/// Returns the lines and the end of their period. They are buffered, so that a retry prints no duplicates.
 fn fetch(session: &Session, args: &LogArgs) -> Result<(Vec<u8>, Option<String>), Failure> {
     let flag = |is_set: bool| is_set.then(|| "true".to_owned());
     let request = ops::queue_log().param("from", &args.from).params(&[

@@ -1,8 +1,7 @@
-//! `strowger cdr …`: lists call records, newest first, shows one in full, and writes them into
-//! files for Excel.
+//! `strowger cdr …`: lists CDRs newest first, shows one in detail, and exports them for Excel.
 //!
-//! The exchange selects the records and returns them page by page. Each page may come from another
-//! node, so that a long export survives the death of one.
+//! The server filters and paginates the records. Each page may come from a different node, so a long export survives a
+//! node failure.
 
 use std::io::IsTerminal;
 use std::path::PathBuf;
@@ -21,7 +20,7 @@ use crate::render::{self, Output, Shape, shape};
 use crate::sheet::{Layout, Separator, Sheet};
 use crate::{limits, text};
 
-/// Verbs of call detail records.
+/// CDR subcommands.
 #[derive(Debug, Subcommand)]
 pub enum CdrVerb {
     /// List CDRs, newest first
@@ -35,7 +34,7 @@ pub enum CdrVerb {
     Export(ExportArgs),
 }
 
-/// Conditions that the records must meet.
+/// CDR filters.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct CdrFilterArgs {
     /// Only the latest N calls, newest first
@@ -140,7 +139,7 @@ pub fn run(session: &Session, verb: &CdrVerb) -> Result<Exit, Failure> {
     }
 }
 
-/// A page as the exchange returns it.
+/// A page of the API response.
 #[derive(Debug, Deserialize)]
 struct Page {
     records: Vec<Value>,
@@ -153,9 +152,9 @@ struct Pages<'c> {
     client: &'c Client,
     conditions: Vec<(&'static str, Option<String>)>,
     newest_first: bool,
-    /// The cursor to go on from; `None` at the end.
+    /// The cursor of the next page; `None` at the end.
     next: Option<String>,
-    /// The site's time zone, once a page has come.
+    /// The site's time zone, known after the first page.
     zone: TimeZone,
 }
 
@@ -187,7 +186,7 @@ impl<'c> Pages<'c> {
         Self { client, conditions, newest_first, next: Some(from.to_owned()), zone: TimeZone::UTC }
     }
 
-    /// At most `most` further records; `None` at the end. An empty page may be followed by others.
+    /// Fetches up to `limit` more records; `None` at the end. An empty page may be followed by others.
     fn next(&mut self, most: usize) -> Result<Option<Vec<Value>>, Failure> {
         let Some(at) = &self.next else {
             return Ok(None);
@@ -224,7 +223,7 @@ pub fn list(session: &Session, asked: &ListArgs) -> Result<Exit, Failure> {
     Ok(exit)
 }
 
-/// The list as text, and the cursor with which it goes on.
+/// Renders the list, and returns it with the next page's cursor.
 fn text_of(session: &Session, asked: &ListArgs) -> Result<(String, Option<String>), Failure> {
     let number = asked.selection.last.or(asked.limit);
     let wanted = number.unwrap_or(limits::RECORDS_USUAL);
@@ -263,7 +262,7 @@ fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
     session.print(&in_full(record, &session.zone()))
 }
 
-/// The parts of a record that have a table of their own, in the order in which people read them.
+/// The lists in a CDR that get their own table, in display order.
 static PARTS: [(&str, &Shape); 7] = [
     ("segments", &shape::SEGMENT),
     ("transfers", &shape::TRANSFER),
@@ -274,7 +273,7 @@ static PARTS: [(&str, &Shape); 7] = [
     ("counted", &shape::COUNTED),
 ];
 
-/// All that a record says, by the clock of `zone`: a line for each field, a table for each part.
+/// Renders a whole CDR in the time zone `zone`: a line per field, and a table per list.
 fn in_full(mut record: Value, zone: &TimeZone) -> String {
     render::localise(&mut record, zone);
     explain(&mut record);
@@ -313,8 +312,7 @@ fn part<'r>(record: &'r mut Value, field: &str) -> impl Iterator<Item = &'r mut 
     items.into_iter().flatten()
 }
 
-/// Says of each record whether the sound of all legs that were answered was encrypted. Nothing is said if no leg of
-/// any record was.
+/// Marks whether each record had SRTP on all its answered legs. Adds nothing if no record has an encrypted leg.
 fn mark_encrypted(records: &mut [Value]) {
     fn legs(record: &Value) -> impl Iterator<Item = bool> {
         let legs = record["legs"].as_array().into_iter().flatten();
@@ -332,7 +330,7 @@ fn mark_encrypted(records: &mut [Value]) {
     }
 }
 
-/// Leaves out the transfers that failed: the table of records names those who passed a call on.
+/// Drops failed transfers, since the list shows only completed ones.
 fn leave_out_failed(record: &mut Value) {
     let transfers = record.get_mut("transfers").and_then(Value::as_array_mut);
     if let Some(transfers) = transfers {
@@ -340,7 +338,7 @@ fn leave_out_failed(record: &mut Value) {
     }
 }
 
-/// Adds words to the SIP status of a record.
+/// Adds a description to a record's SIP status.
 fn explain(record: &mut Value) {
     let Some(status) = record["sip_status"].as_u64() else {
         return;
@@ -348,7 +346,7 @@ fn explain(record: &mut Value) {
     let is_callback = record.get("callback").is_some_and(Value::is_string);
     let is_unreached = is_callback && record["disposition"] == "no_answer";
     let words = match status {
-        // The agent has hung up, or the customer has called meanwhile.
+        // The agent hung up, or the customer called in meanwhile.
         487 if is_unreached => "487 cancelled by the PBX".to_owned(),
         _ => status_text(record),
     };
@@ -363,8 +361,7 @@ pub(crate) fn status_text(record: &Value) -> String {
     told.trim_end().to_owned()
 }
 
-/// The reason why a call was not put through, by the SIP status that the caller got and the cause
-/// of Q.850; empty for others.
+/// Describes why a call failed, from the caller's SIP status and the Q.850 cause; empty if unknown.
 fn reason(status: u64, q850: u64) -> &'static str {
     match (status, q850) {
         (403, 29 | 47 | 63) => "too many calls",
@@ -397,8 +394,8 @@ fn reason(status: u64, q850: u64) -> &'static str {
     }
 }
 
-/// Says on stderr that there are more records and how to read them. Programs that asked for a
-/// number of records know that there may be more, and find the cursor in the last one.
+/// Prints a pagination hint on stderr. For machine-readable output with an explicit limit it is omitted, since the last
+/// record has the cursor.
 fn tell_of_more(output: Output, newest_first: bool, is_cut: bool, next: &str) {
     let (which, option) = if newest_first { ("older", "--before") } else { ("newer", "--after") };
     match output {
@@ -416,7 +413,7 @@ fn export(session: &Session, asked: &ExportArgs) -> Result<Exit, Failure> {
     let wanted = asked.selection.last.unwrap_or(usize::MAX);
     let newest_first = asked.selection.last.is_some();
     let mut pages = Pages::new(&session.client, &asked.selection, newest_first, "");
-    // The first page tells the time zone.
+    // The first page provides the time zone.
     let mut page = pages.next(wanted)?;
     let mut sheet = if asked.selection.month.is_some() {
         Sheet::with_layout(&asked.file, asked.separator, &pages.zone, Layout::for_statement())?
@@ -446,7 +443,7 @@ fn export(session: &Session, asked: &ExportArgs) -> Result<Exit, Failure> {
     session.one(&shape::EXPORTED, &done)
 }
 
-/// Converts a time for the exchange; `10m` means ten minutes ago.
+/// Resolves a relative time for the API: `10m` means ten minutes ago.
 pub fn resolve_time(text: &str, now: jiff::Timestamp) -> String {
     let back = text::duration_s(text).ok();
     let back = back.and_then(|seconds| i64::try_from(seconds).ok());
@@ -482,7 +479,7 @@ mod tests {
         assert_eq!(older["sip_status"], Value::Null);
     }
 
-    /// A record of a call that was passed on, after an attempt that failed.
+    /// The CDR of a call with one failed and one successful transfer.
     fn passed_on() -> Value {
         let transfer = |to: &str, status: u64| {
             json!({"by": "1002", "to": to, "at": "2026-11-22T01:00:30.000Z", "status": status,

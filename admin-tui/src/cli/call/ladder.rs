@@ -1,5 +1,5 @@
-//! `strowger call ladder`: the SIP messages of a call from all nodes, and between them what the exchange
-//! decided. `trunk trace` and `extension trace` show REGISTER and OPTIONS in the same form.
+//! `strowger call ladder`: a call's SIP messages from all nodes, interleaved with PBX events. `trunk trace` and
+//! `extension trace` show REGISTER and OPTIONS in the same format.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::text;
 
-/// The call, and the form of its ladder.
+/// Arguments of `call ladder`.
 #[derive(Debug, clap::Args)]
 pub struct LadderArgs {
     /// ID of an active or ended call
@@ -24,7 +24,7 @@ pub struct LadderArgs {
     pub form: TraceArgs,
 }
 
-/// The form of a SIP trace.
+/// Output options for a SIP trace.
 #[derive(Debug, clap::Args)]
 pub struct TraceArgs {
     /// Show full SIP messages
@@ -38,7 +38,7 @@ pub struct TraceArgs {
     pub hide_numbers: bool,
 }
 
-/// Shows the ladder of a call, or writes its messages into a file.
+/// Prints a call's SIP ladder, or writes it as pcap.
 pub fn run(session: &Session, asked: &LadderArgs) -> Result<Exit, Failure> {
     show(session, ops::call_ladder(&asked.id).cast(), &asked.form)
 }
@@ -103,7 +103,7 @@ fn drawn(steps: &[LadderStep], zone: &TimeZone, full: bool) -> String {
         return table;
     }
     let mut lines = table.lines();
-    // The headings.
+    // Header row.
     let mut out = format!("{}\n", lines.next().unwrap_or_default());
     for (line, step) in lines.zip(steps) {
         out.push_str(&format!("{line}\n"));
@@ -121,10 +121,10 @@ fn write(session: &Session, ladder: &SipTrace, file: &Path) -> Result<Exit, Fail
     session.print(&format!("{}\n", text::sanitise(&name)))
 }
 
-/// The messages as a capture: <https://www.ietf.org/archive/id/draft-ietf-opsawg-pcap-05.html>. Those that
-/// went over TCP are in datagrams too, so that each is whole.
+/// Encodes the messages as pcap: <https://www.ietf.org/archive/id/draft-ietf-opsawg-pcap-05.html>. TCP messages are
+/// also written as UDP datagrams, so that each is one packet.
 fn captured(steps: &[LadderStep]) -> Vec<u8> {
-    /// Packets begin with their IP header.
+    /// Link type for packets that start with the IP header.
     const RAW_IP: u32 = 101;
     let mut out = Vec::new();
     out.extend(0xa1b2_c3d4_u32.to_le_bytes());
@@ -151,9 +151,9 @@ fn captured(steps: &[LadderStep]) -> Vec<u8> {
     out
 }
 
-/// A datagram (RFC 768) in a packet (RFC 791, RFC 8200).
+/// Builds a UDP datagram (RFC 768) in an IP packet (RFC 791, RFC 8200).
 fn packet(from: SocketAddr, to: SocketAddr, body: &[u8]) -> Vec<u8> {
-    /// Longest text that fits into a datagram.
+    /// Maximum UDP payload size.
     const LONGEST: usize = 65_507;
     const UDP: u8 = 17;
     let body = body.get(..LONGEST).unwrap_or(body);
@@ -172,7 +172,7 @@ fn packet(from: SocketAddr, to: SocketAddr, body: &[u8]) -> Vec<u8> {
     }
     let pseudo = [&addresses[..], &[0, UDP], &length.to_be_bytes()].concat();
     let sum = checksum(&[&pseudo, &datagram]);
-    // 0 would mean that there is none.
+    // 0 would mean "no checksum".
     let sum = if sum == 0 { u16::MAX } else { sum };
     datagram[6..8].copy_from_slice(&sum.to_be_bytes());
     let mut packet = if from.is_ipv4() {
@@ -192,7 +192,7 @@ fn packet(from: SocketAddr, to: SocketAddr, body: &[u8]) -> Vec<u8> {
     packet
 }
 
-/// The checksum of the Internet (RFC 1071). Every part but the last has an even length.
+/// Internet checksum (RFC 1071). Every part but the last must have an even length.
 fn checksum(parts: &[&[u8]]) -> u16 {
     let pairs = parts.iter().flat_map(|part| part.chunks(2));
     let sum: u64 = pairs
@@ -202,7 +202,7 @@ fn checksum(parts: &[&[u8]]) -> u16 {
             _ => 0,
         })
         .sum();
-    // The remainder by 0xffff is the sum with its carries added.
+    // Reducing modulo 0xffff is equivalent to the end-around carry.
     let folded = match sum % 0xffff {
         0 if sum > 0 => 0xffff,
         rest => rest,

@@ -15,7 +15,7 @@ use super::listing::{self, CallListArgs};
 use crate::error::{Exit, Failure};
 use crate::render::Output;
 
-/// Verbs of calls.
+/// Call subcommands.
 #[derive(Debug, Subcommand)]
 pub enum CallVerb {
     /// List active calls
@@ -33,7 +33,7 @@ pub enum CallVerb {
         /// Request auto-answer on the extension's phones
         #[arg(long)]
         auto_answer: bool,
-        /// Present this number of the site as the caller ID
+        /// Present this site number as the caller ID
         #[arg(long, value_name = "NUMBER")]
         caller_id: Option<String>,
         /// Call the external number first; FROM may then be the number of a queue or IVR
@@ -44,7 +44,7 @@ pub enum CallVerb {
     Redirect {
         /// Call ID
         id: String,
-        /// Extension, number of the site or queue:NAME
+        /// Extension, site number or queue:NAME
         to: String,
     },
     /// Send DTMF to the remote party
@@ -197,7 +197,7 @@ pub enum CallVerb {
     },
 }
 
-/// The talk that a supervisor wants to hear, and the phone for it.
+/// The call to monitor, and the supervisor's extension.
 #[derive(Debug, clap::Args)]
 pub struct MonitorTargetArgs {
     /// Call ID
@@ -207,7 +207,7 @@ pub struct MonitorTargetArgs {
     pub at: String,
 }
 
-/// How to take part in it.
+/// The call to monitor, and the monitoring mode.
 #[derive(Debug, clap::Args)]
 pub struct MonitorArgs {
     #[command(flatten)]
@@ -277,7 +277,7 @@ pub fn run(session: &Session, verb: CallVerb) -> Result<Exit, Failure> {
     }
 }
 
-/// How a supervisor wants to take part in a talk; `None` for listening alone.
+/// The monitoring mode; `None` for silent monitoring.
 fn mode(args: &MonitorArgs) -> Option<&'static str> {
     match (args.whisper, args.join, args.take_over) {
         (true, _, _) => Some("whisper"),
@@ -291,7 +291,7 @@ fn listen(session: &Session, to: MonitorTargetArgs, mode: Option<&str>) -> Resul
     session.act(Action::CallListen { call: to.id, at: to.at, mode: mode.map(str::to_owned), whisper_to: None })
 }
 
-/// Parks a party and says where, because the exchange may have chosen the place.
+/// Parks a call and prints the slot, since the PBX may have chosen it.
 fn park(session: &Session, call: String, place: Option<String>, by: Option<String>) -> Result<Exit, Failure> {
     let request = ops::call_show(&call);
     let outcome = session.send(Action::CallPark { call, place, by })?;

@@ -1,4 +1,4 @@
-//! `strowger call transfer` and `call complete`: they say "done" only if somebody has taken the call.
+//! `strowger call transfer` and `call complete`. Both print "done" only once the target has answered.
 
 use std::time::Duration;
 
@@ -15,11 +15,11 @@ use crate::transfer::{Transfer, TransferResult};
 enum Known {
     Ended(TransferResult),
     Rings,
-    /// The node has sent no events.
+    /// The event stream was unavailable or closed.
     Nothing,
 }
 
-/// Sends the command, and waits for the end of its transfer: for a moment only, unless the user wants to `wait`.
+/// Sends the command and waits for the transfer result, only briefly unless `wait` is set.
 pub fn run(session: &Session, action: Action, wait: bool) -> Result<Exit, Failure> {
     let Some(transfer) = Transfer::from_action(&action) else {
         return session.act(action);
@@ -30,7 +30,7 @@ pub fn run(session: &Session, action: Action, wait: bool) -> Result<Exit, Failur
         .map_err(|error| Failure::terminal(format!("cannot start the async runtime: {error}")))?;
     let client = &session.client;
     let node = client.endpoint(client.attached());
-    // Before the command, since a busy phone refuses at once.
+    // Subscribe before sending the command, because a busy phone rejects the call immediately.
     let stream = runtime.block_on(EventStream::open(client.access(), &node, "now"));
     let mut outcome = session.send(action)?;
     let patience = if wait { limits::TRANSFER_AWAITED } else { limits::TRANSFER_GLANCE };
@@ -70,7 +70,7 @@ async fn follow(mut stream: EventStream, transfer: &Transfer, patience: Duration
     }
 }
 
-/// The failure has the code with which the exchange refuses a transfer that fails at once.
+/// Uses the same error code as the PBX does for a transfer that fails immediately.
 fn failed(why: &str) -> Failure {
     let next = "check the call's current parties with `strowger call list`";
     Failure::refused("SW0604", &format!("transfer failed: {why}"), next)

@@ -1,4 +1,4 @@
-//! `strowger why CALL`: what became of a call in one sentence, and why it was offered to which agent.
+//! `strowger why CALL`: a one-sentence call summary and the routing decisions.
 
 use serde_json::Value;
 use strowger_api::ops;
@@ -9,12 +9,12 @@ use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::text;
 
-/// Shows each assignment of a call in full, because a list has no room for the agents.
+/// Prints each routing decision in detail, because a list has no room for the agents.
 pub fn run(session: &Session, call: &str) -> Result<Exit, Failure> {
     if session.output != Output::Table {
         return session.list(ops::call_why(call), &shape::EXPLANATION);
     }
-    // Nodes of earlier versions have no such sentence.
+    // Older nodes do not provide a summary.
     let first = found(session.client.call(ops::call_summary(call)))?;
     let mut parts: Vec<String> = Vec::new();
     parts.extend(first.map(|one| format!("{}\n", text::sanitise(&one.sentence))));
@@ -30,7 +30,7 @@ pub fn run(session: &Session, call: &str) -> Result<Exit, Failure> {
     session.print(&parts.join("\n"))
 }
 
-/// Says what became of a call for which the exchange explains no offer.
+/// Describes the outcome of a call that has no routing decisions.
 fn without_offer(session: &Session, call: &str) -> Result<String, Failure> {
     if let Some(live) = found(session.client.call(ops::call_show(call).json()))? {
         return Ok(of_live(&live));
@@ -40,7 +40,7 @@ fn without_offer(session: &Session, call: &str) -> Result<String, Failure> {
     Ok(record.map_or_else(|| hidden.to_owned(), |record| of_ended(&record)))
 }
 
-/// The answer; `None` if there is no such thing, or the token does not see it.
+/// Maps 403 and 404 responses to `None`.
 fn found<T>(answer: Result<T, Failure>) -> Result<Option<T>, Failure> {
     match answer {
         Ok(value) => Ok(Some(value)),
@@ -89,10 +89,10 @@ fn of_ended(record: &Value) -> String {
     }
 }
 
-/// True if phones rang while the caller waited in a queue: only those of agents do.
+/// Whether a phone rang while the caller was queued, which implies an offer to an agent.
 fn rang_in_queue(segments: &[Value]) -> bool {
     let is = |one: &Value, kind: &str| one["kind"] == kind;
-    // All times have the same form, so that texts compare like times.
+    // All timestamps have the same format, so string order is time order.
     let began = |one: &Value| one["from"].as_str().map(str::to_owned);
     let ended = |one: &Value| one["to"].as_str().map(str::to_owned);
     let mut rings = segments.iter().filter(|one| is(one, "ring"));
@@ -102,7 +102,7 @@ fn rang_in_queue(segments: &[Value]) -> bool {
     })
 }
 
-/// Says how a call ended.
+/// Describes how a call ended.
 fn end(record: &Value, segments: &[Value]) -> String {
     if let Some(other) = record["joined"].as_str() {
         return format!("it continued as {other}");
@@ -137,7 +137,7 @@ fn end(record: &Value, segments: &[Value]) -> String {
     }
 }
 
-/// The party with which the caller talked first.
+/// The first party that the caller was connected to.
 fn answered_by<'r>(record: &'r Value, segments: &'r [Value]) -> Option<&'r str> {
     let mut talks = segments.iter().filter(|one| one["kind"] == "talk" || one["kind"] == "hold");
     let first = talks.next()?;
@@ -152,7 +152,7 @@ mod tests {
 
     use super::*;
 
-    /// A record of a call from 1001 in no queue, with these parts.
+    /// CDR of an unqueued call from 1001.
     fn record(disposition: &str, status: u64, segments: Value) -> Value {
         json!({"from": "1001", "disposition": disposition, "sip_status": status, "q850": 0,
             "queue": null, "agent": null, "joined": null, "callback": null, "exits": [],
@@ -207,7 +207,7 @@ mod tests {
                      it was unstaffed; 1005 answered it";
         assert_eq!(of_ended(&went_on), words);
 
-        // A token for another queue gets no explanation.
+        // A token scoped to another queue cannot see the routing decision.
         went_on["segments"][0]["to"] = "10:01".into();
         assert!(of_ended(&went_on).starts_with("agents were offered"));
     }

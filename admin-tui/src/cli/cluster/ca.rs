@@ -9,7 +9,7 @@ use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::{nodes, text};
 
-/// Verbs of the cluster CA.
+/// Cluster CA subcommands.
 #[derive(Debug, Subcommand)]
 pub enum CaVerb {
     /// Show the trusted CAs and the progress of a rotation
@@ -26,7 +26,7 @@ pub enum CaVerb {
     },
     /// Sign with the staged CA; clients must already trust it
     Activate(StepArgs),
-    /// Complete the rotation: refuse the previous CA for good
+    /// Complete the rotation: permanently distrust the previous CA
     Retire(StepArgs),
     /// Undo the activation: sign with the previous CA again
     Rollback(StepArgs),
@@ -34,7 +34,7 @@ pub enum CaVerb {
     Cancel(StepArgs),
 }
 
-/// Options of all steps.
+/// Options common to all rotation steps.
 #[derive(Debug, clap::Args)]
 pub struct StepArgs {
     /// Ignore nodes that joined but never started; they may have to join again

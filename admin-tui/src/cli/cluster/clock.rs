@@ -7,7 +7,7 @@ use crate::cli::Session;
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
-/// Verbs of the cluster clock.
+/// Cluster clock subcommands.
 #[derive(Debug, Subcommand)]
 pub enum ClockVerb {
     /// Confirm today's date after a jump; data that has expired by that date is deleted

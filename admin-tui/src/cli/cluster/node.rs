@@ -10,7 +10,7 @@ use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{Output, shape};
 
-/// Verbs of nodes.
+/// Node subcommands.
 #[derive(Debug, Subcommand)]
 pub enum NodeVerb {
     /// Show details
@@ -62,8 +62,7 @@ pub fn run(session: &Session, verb: NodeVerb) -> Result<Exit, Failure> {
     }
 }
 
-/// Drains a node and prints its number of calls until it has none. If time runs out, the drain
-/// continues.
+/// Drains a node and prints its call count until it reaches zero. The drain continues after a timeout.
 fn drain(session: &Session, id: &str, within: Duration) -> Result<Exit, Failure> {
     let until = Instant::now() + within;
     let outcome = session.send(Action::NodeDrain { node: id.to_owned() })?;

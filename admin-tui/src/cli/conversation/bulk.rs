@@ -16,7 +16,7 @@ pub struct Selection {
     ids: Vec<String>,
     #[command(flatten)]
     filter: SelectionFilter,
-    /// Skip the confirmation prompt of a filter
+    /// Skip the confirmation prompt when selecting by filter
     #[arg(long)]
     yes: bool,
 }
@@ -45,7 +45,7 @@ struct SelectionFilter {
     /// Select by part of the subject, ignoring case
     #[arg(long)]
     subject: Option<String>,
-    /// Select those older than this interaction
+    /// Select conversations older than this interaction
     #[arg(long, value_name = "ID")]
     before: Option<String>,
 }
@@ -53,7 +53,7 @@ struct SelectionFilter {
 /// Problem messages, by ID or by filter.
 #[derive(Debug, clap::Args)]
 pub struct ProblemSelection {
-    /// Interaction IDs, each followed by a message number unless all its problems are meant
+    /// Interaction IDs, each optionally followed by a message number; by default all its problem messages
     #[arg(value_name = "ID", required_unless_present_any = ["account", "status", "all"], conflicts_with_all = ["account", "status", "all"])]
     ids: Vec<String>,
     /// Select by account, such as email:support
@@ -65,7 +65,7 @@ pub struct ProblemSelection {
     /// Select every problem message
     #[arg(long)]
     all: bool,
-    /// Skip the confirmation prompt of a filter
+    /// Skip the confirmation prompt when selecting by filter
     #[arg(long)]
     yes: bool,
 }
@@ -118,7 +118,7 @@ impl SelectionFilter {
 }
 
 impl ProblemSelection {
-    /// Applies the command for its sequence number to each selected message.
+    /// Builds a command from each selected message's sequence number and sends it.
     pub(super) fn apply(
         self,
         session: &Session,
@@ -192,7 +192,7 @@ fn confirmed<T>(selected: Vec<T>, noun: &str, yes: bool) -> Result<Vec<T>, Failu
     Err(Failure::usage(format!("{what}; nothing was changed"), "add --yes"))
 }
 
-/// A table lists only the failures.
+/// Sends the items in batches. Table output lists only the failures.
 fn send_items(session: &Session, items: &[ConversationBulkItem]) -> Result<Exit, Failure> {
     let mut results: Vec<Value> = Vec::new();
     for chunk in items.chunks(ConversationBulk::ITEMS_MAX) {

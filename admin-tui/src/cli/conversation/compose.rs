@@ -50,17 +50,17 @@ pub struct Reply {
     /// Copy the thread's other participants
     #[arg(long)]
     reply_all: bool,
-    /// Answer this message, such as a supplier's
+    /// Reply to this message, such as a supplier's
     #[arg(long, value_name = "MESSAGE")]
     reply_to: Option<u32>,
-    /// Quote the answered message
+    /// Quote the message being replied to
     #[arg(long)]
     quote: bool,
     #[command(flatten)]
     extras: Extras,
 }
 
-/// A forward.
+/// An e-mail to forward.
 #[derive(Debug, clap::Args)]
 pub struct Forward {
     /// Interaction ID
@@ -78,7 +78,7 @@ pub struct Forward {
 
 #[derive(Debug, clap::Args)]
 struct Extras {
-    /// E-mail recipient in copy (repeatable)
+    /// CC recipient (repeatable)
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',')]
     cc: Vec<String>,
     /// File to attach (repeatable)

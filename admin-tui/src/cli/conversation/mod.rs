@@ -39,7 +39,7 @@ pub enum InteractionVerb {
     Send(Box<compose::Outbound>),
     /// Reply in a conversation
     Reply(Box<compose::Reply>),
-    /// Forward an e-mail with its attachments; the answer joins the conversation
+    /// Forward an e-mail with its attachments; the reply joins the conversation
     Forward(Box<compose::Forward>),
     /// Resend a failed e-mail to a corrected address
     Readdress {
@@ -84,7 +84,7 @@ pub enum InteractionVerb {
         #[arg(long)]
         agent: String,
     },
-    /// Mark conversations as pending until the other side writes
+    /// Mark conversations as pending until the other party replies
     Pending(Box<Selection>),
     /// Snooze conversations
     Snooze {
@@ -179,7 +179,7 @@ pub struct Filter {
     /// Only other conversations with this one's customer or address
     #[arg(long, value_name = "ID")]
     related: Option<String>,
-    /// Start below this interaction
+    /// Only conversations older than this interaction
     #[arg(long, value_name = "ID")]
     before: Option<String>,
     /// Maximum number of rows
@@ -233,7 +233,7 @@ pub fn run(session: &Session, verb: InteractionVerb) -> Result<Exit, Failure> {
     }
 }
 
-/// The node parses a time, in the site's time zone.
+/// A duration is resolved here. An absolute time is parsed by the node, in the site's time zone.
 fn snooze(until: String) -> ConversationCommand {
     let end = text::duration_s(&until)
         .ok()

@@ -14,7 +14,7 @@ use crate::render::shape;
 pub enum AppointmentVerb {
     /// List appointments, by default from today on
     List(AppointmentFilter),
-    /// List a station's slots and their free places
+    /// List a station's slots and their remaining capacity
     Slots {
         /// Station name
         station: String,

@@ -1,4 +1,4 @@
-//! `strowger case …`: complaints, repairs and other things for which customers wait.
+//! `strowger case …`: complaints, repairs and other customer requests.
 
 use serde_json::{Value, json};
 use strowger_api::{CaseKind, CaseRequest, ops};
@@ -14,10 +14,10 @@ use crate::limits;
 use crate::render::{self, Output, shape};
 use crate::sheet::{Column, Kind as Form, Layout, Sheet};
 
-/// Cases that a list shows unless it is asked for more.
+/// Default row limit of `case list`.
 const LISTED: usize = 100;
 
-/// The columns that each case has in a file: heading, width, field and form.
+/// Export columns common to all cases: heading, width, field and format.
 const COLUMNS: [(&str, u8, &str, Form); 15] = [
     ("Case", 22, "id", Form::Text),
     ("Kind", 14, "title", Form::Text),
@@ -36,7 +36,7 @@ const COLUMNS: [(&str, u8, &str, Form); 15] = [
     ("Client", 14, "client", Form::Text),
 ];
 
-/// Verbs of cases.
+/// Case subcommands.
 #[derive(Debug, clap::Subcommand)]
 pub enum CaseVerb {
     /// List unresolved cases, earliest due first
@@ -191,7 +191,7 @@ pub struct OpenArgs {
     fields: Vec<String>,
 }
 
-/// Selects the cases that are counted.
+/// Arguments of `case count`.
 #[derive(Debug, clap::Args)]
 pub struct CountArgs {
     /// Field to group by
@@ -228,7 +228,7 @@ pub fn run(session: &Session, verb: CaseVerb) -> Result<Exit, Failure> {
             change(&id, &CaseRequest { owner, ..wish() })
         }
         CaseVerb::Step { id, title } => {
-            // An empty title means the step that follows.
+            // An empty title selects the next step.
             let step = Some(title.unwrap_or_default());
             change(&id, &CaseRequest { step, ..wish() })
         }
@@ -315,7 +315,7 @@ pub fn one(session: &Session, mut case: Value) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-/// Shows each case that is asked for to `take`, at most so many. Returns the place behind which there are more.
+/// Calls `visit` for up to `limit` matching cases. Returns the next cursor if more remain.
 fn each(
     session: &Session,
     asked: &ListArgs,
@@ -324,7 +324,7 @@ fn each(
 ) -> Result<Option<String>, Failure> {
     let yes = |flag: bool| flag.then(|| "true".to_owned());
     let (mut count, mut after) = (0, None);
-    // A part may be short although others follow: the exchange looks at so many cases at once, and not at more.
+    // A short page need not be the last, because the server caps the cases scanned per request.
     while count < most {
         let part = (most - count).min(limits::RECORDS_PAGE);
         let query = [
@@ -371,7 +371,7 @@ fn list(session: &Session, asked: &ListArgs, order: &ListDisplayArgs) -> Result<
     })
 }
 
-/// Writes cases into a file, with the fields of all kinds.
+/// Exports cases with the fields of all case types.
 fn export(session: &Session, asked: &ExportArgs, wanted: &ListArgs) -> Result<Exit, Failure> {
     let kinds = session.client.call(ops::case_kinds())?;
     let zone = session.zone();
@@ -386,8 +386,7 @@ fn export(session: &Session, asked: &ExportArgs, wanted: &ListArgs) -> Result<Ex
     export::print_summary(session, &asked.file, count, &zone)
 }
 
-/// The columns of a file of cases: those of every case, then the fields of the kinds. Several kinds may have the same
-/// field.
+/// Export columns: the common ones, then the case type fields. Several types may share a field.
 fn layout(kinds: &[CaseKind]) -> Layout {
     let mut columns = Vec::from(COLUMNS.map(Column::new));
     for field in kinds.iter().flat_map(|kind| &kind.fields) {
@@ -403,12 +402,12 @@ fn layout(kinds: &[CaseKind]) -> Layout {
     Layout { name: "Cases".to_owned(), columns }
 }
 
-/// The place of a field of a kind in a row. Cases have names of their own beside it.
+/// Row key for a case type field, prefixed so that it cannot collide with a built-in field.
 fn place_of(field: &str) -> String {
     format!("fields.{field}")
 }
 
-/// A case as a row.
+/// Flattens a case into an export row.
 fn flat(mut case: Value) -> Value {
     let fields = case.as_object_mut().and_then(|case| case.remove("fields"));
     if let Some(Value::Object(fields)) = fields {

@@ -1,6 +1,6 @@
-//! `strowger case import FILE`: opens a case for each row of a table, such as the open complaints of another system.
+//! `strowger case import FILE`: opens a case for each row of a table, for example to migrate open complaints.
 //!
-//! Every row has an external ID, by which the cluster rejects a second import and `--undo` finds its case.
+//! Every row gets an external ID, which lets the cluster reject duplicates and `--undo` find the case.
 
 use serde_json::json;
 use strowger_api::{Case, CaseKind, CaseRequest, ImportCheck, ops};
@@ -12,7 +12,7 @@ use crate::cli::{Session, command_id};
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
-/// A table of cases.
+/// Arguments of `case import`.
 #[derive(Debug, clap::Args)]
 pub struct CaseImportArgs {
     #[command(flatten)]
@@ -77,7 +77,7 @@ pub fn run(session: &Session, args: &CaseImportArgs) -> Result<Exit, Failure> {
     Ok(if is_unreachable { Exit::Unreachable } else { exit })
 }
 
-/// Deletes the table's cases on which nobody has worked.
+/// Deletes the imported cases that are unchanged since the import.
 fn undo(session: &Session, args: &CaseImportArgs, table: &Table, kinds: &[CaseKind]) -> Result<Exit, Failure> {
     let (mut deleted, mut kept) = (0_u64, 0_u64);
     args.table.each_batch(table, |rows| {
@@ -102,7 +102,7 @@ fn undo(session: &Session, args: &CaseImportArgs, table: &Table, kinds: &[CaseKi
     Ok(Exit::Done)
 }
 
-/// The case of a row, unless several clients have one with its ID.
+/// Finds the case imported from a row. `None` if there is none, or if several clients share its external ID.
 fn imported_case(session: &Session, wish: &CaseRequest) -> Result<Option<Case>, Failure> {
     let id = wish.external_id.as_deref().unwrap_or_default();
     let request = ops::case_list().param("state", "all").param("external_id", id);
@@ -139,7 +139,7 @@ fn schema(kinds: &[CaseKind]) -> Schema {
     crm::schema_with(built_in, kinds.iter().flat_map(|kind| &kind.fields))
 }
 
-/// The case that a row wishes for.
+/// Builds the case request for a row.
 fn wish(table: &Table, row: &Row, kinds: &[CaseKind], args: &CaseImportArgs) -> CaseRequest {
     let mut wish = CaseRequest { command: Some(command_id()), kind: args.kind.clone(), ..CaseRequest::default() };
     let filled = table
@@ -177,7 +177,7 @@ fn wish(table: &Table, row: &Row, kinds: &[CaseKind], args: &CaseImportArgs) -> 
     }
     let hash = blake3::hash(json!(cells).to_string().as_bytes()).to_hex();
     wish.external_id.get_or_insert_with(|| format!("row_{:.20}", hash.as_str()));
-    // People write the title of the kind.
+    // Accept the case type's title as well as its name.
     if let Some(kind) = &mut wish.kind {
         let lower = kind.to_lowercase();
         let known = kinds.iter().find(|known| known.title.to_lowercase() == lower);
@@ -188,7 +188,7 @@ fn wish(table: &Table, row: &Row, kinds: &[CaseKind], args: &CaseImportArgs) -> 
     wish
 }
 
-/// Opens a case. It is sent again for a while if it was certainly not taken, because no node could.
+/// Opens a case. Retries only failures after which it definitely was not created.
 fn send(session: &Session, wish: &CaseRequest) -> Result<(), Failure> {
     let mut retry = crate::cli::table::Retry::default();
     loop {

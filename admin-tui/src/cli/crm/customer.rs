@@ -1,4 +1,4 @@
-//! `strowger customer …`: customers, their timeline and history, edits, and questions to a company's own system.
+//! `strowger customer …`: customers, their timeline and history, edits, and external CRM lookups.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -19,10 +19,10 @@ use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::text::sanitise;
 
-/// The name under which the exchange has the fields of customers, among those of the kinds of record.
+/// The record kind under which the server lists customer fields.
 pub const CUSTOMER: &str = "customer";
 
-/// Verbs of customers.
+/// Customer subcommands.
 #[derive(Debug, clap::Subcommand)]
 pub enum CustomerVerb {
     /// Import customers from a file with the columns id, name, tier, tags, number, owner, client; other columns
@@ -214,7 +214,7 @@ fn list_request(
     }
 }
 
-/// Asks a company's own system who has a number. The exit code says what came of it, for scripts.
+/// Looks up a number in an external CRM. The exit code reports the outcome, for scripts.
 fn fetch(session: &Session, number: String, crm: Option<String>) -> Result<Exit, Failure> {
     let request = ops::customer_fetch().params(&[("number", Some(number)), ("crm", crm)]);
     let (test, mut tested) = session.client.call_with_json(request)?;
@@ -234,8 +234,7 @@ fn fetch(session: &Session, number: String, crm: Option<String>) -> Result<Exit,
     })
 }
 
-/// Runs a command for the customer with this id. If the exchange knows none, the word is taken for a name, or for the
-/// beginning of one that only one customer has.
+/// Runs a command with a customer ID. If the ID is unknown, retries it as a name or unique name prefix.
 fn by_name(session: &Session, wanted: &str, run: impl Fn(&str) -> Result<Exit, Failure>) -> Result<Exit, Failure> {
     let failure = match run(wanted) {
         Err(failure) if failure.exit() == Exit::NotFound => failure,
@@ -249,10 +248,10 @@ fn by_name(session: &Session, wanted: &str, run: impl Fn(&str) -> Result<Exit, F
     }
 }
 
-/// The id of the only customer whom a name means; `None` if nobody has it.
+/// Resolves a name to a customer ID; `None` if there is no match.
 ///
 /// # Errors
-/// Several customers fit.
+/// The name is ambiguous.
 fn named(customers: &[Value], wanted: &str) -> Result<Option<String>, Failure> {
     let known = customers.iter().map(|customer| NameCandidate {
         id: customer["id"].as_str().unwrap_or_default(),
@@ -277,7 +276,7 @@ fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
         return session.one(&shape::CUSTOMER, &card);
     }
     session.localise(&shape::CUSTOMER, std::slice::from_mut(&mut card));
-    // The contacts have a table of their own.
+    // These are rendered as separate sections.
     let [contacts, worked_out, records] =
         ["interactions", "standing", "records"].map(|field| card.as_object_mut()?.remove(field));
     let mut text = render::one(Output::Table, &shape::CUSTOMER, &card);
@@ -294,7 +293,7 @@ fn show(session: &Session, id: &str) -> Result<Exit, Failure> {
     session.print(&text)
 }
 
-/// The newest purchases, leads and other things of a customer, a line for each.
+/// Formats a customer's latest purchases, leads and other records, one per line.
 fn things(records: &[DeskRecord]) -> String {
     let mut told = String::new();
     for record in records {
@@ -326,7 +325,7 @@ fn edit(session: &Session, id: &str, new: bool, version: Option<u64>, changes: &
     session.one(&shape::CUSTOMER, &customer)
 }
 
-/// A new customer, made from the given changes only.
+/// Builds a new customer from the patch alone.
 fn made(patch: CustomerPatch) -> CustomerProfile {
     let fields = patch.fields.into_iter();
     let fields: BTreeMap<String, String> = fields.filter_map(|(name, text)| Some((name, text?))).collect();

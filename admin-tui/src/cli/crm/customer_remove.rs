@@ -1,4 +1,4 @@
-//! `strowger customer remove`, which names the open cases that go with the customer.
+//! `strowger customer remove`, which lists the open cases that are deleted with the customer.
 
 use strowger_api::ops;
 
@@ -7,11 +7,11 @@ use crate::cli::confirm::{describe_customers, is_interactive, prompt_yes_no};
 use crate::error::{Exit, Failure};
 use crate::text::sanitise;
 
-/// Removes a customer. Without a terminal nobody can be asked, so deleted open cases are reported afterwards.
+/// Removes a customer. Without a terminal there is no prompt, so deleted open cases are reported afterwards.
 pub fn run(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
     let mut warning = None;
     if !yes {
-        // First, because the case filter would take an unknown ID for a name.
+        // Look up the customer first, because the case filter would treat an unknown ID as a name.
         let person = describe_customers(session, Some(id), None)?;
         let cases = open_cases(session, id)?;
         let question = match &cases {
@@ -36,7 +36,7 @@ pub fn run(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
     session.print("done\n")
 }
 
-/// One line per open case; `None` without any.
+/// One line per open case; `None` if there are none.
 fn open_cases(session: &Session, id: &str) -> Result<Option<String>, Failure> {
     let page = session.client.call(ops::case_list().params(&[("customer", Some(id.to_owned()))]))?;
     let lines = page

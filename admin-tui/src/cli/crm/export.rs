@@ -1,5 +1,4 @@
-//! `strowger customer export FILE` and `strowger record export KIND FILE`: writes all of them into a file for Excel,
-//! in a form that can be imported again.
+//! `strowger customer export FILE` and `strowger record export KIND FILE`: write a re-importable spreadsheet.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -15,14 +14,14 @@ use crate::render::{Output, shape};
 use crate::sheet::{Column, Kind as Form, Layout, Separator, Sheet};
 use crate::{limits, text};
 
-/// Columns of customers that need no declaration.
+/// Built-in customer columns.
 const OF_CUSTOMERS: [&str; 7] = ["id", "name", "number", "tier", "tags", "owner", "client"];
-/// The same for records.
+/// Built-in record columns.
 const OF_RECORDS: [&str; 3] = ["id", "customer", "client"];
-/// Letters of the name of a sheet; Excel takes no more than 31, and a number may follow.
+/// Maximum sheet name length. Excel allows 31 characters, and a number may be appended.
 const SHEET_LETTERS: usize = 24;
 
-/// A file to write.
+/// Export options.
 #[derive(Debug, clap::Args)]
 pub struct ExportArgs {
     /// Output file (.xlsx or .csv); overwritten if it exists
@@ -56,7 +55,7 @@ pub fn print_summary(session: &Session, file: &Path, count: u64, zone: &TimeZone
     session.one(&shape::EXPORTED, &done)
 }
 
-/// Reads all of them, a page at a time.
+/// Calls `visit` for every item of a kind, fetching page by page.
 fn each(session: &Session, kind: &Kind, mut take: impl FnMut(&Value) -> Result<(), Failure>) -> Result<(), Failure> {
     let request = match kind.name.as_str() {
         CUSTOMER => ops::customer_list().json_items(),
@@ -76,7 +75,7 @@ fn each(session: &Session, kind: &Kind, mut take: impl FnMut(&Value) -> Result<(
     }
 }
 
-/// Fields that some customers have and the site does not declare. They are only known when all have been read.
+/// Customer fields that the site does not declare. Finding them takes a full scan.
 fn further(session: &Session, kind: &Kind) -> Result<Vec<String>, Failure> {
     let mut further = BTreeSet::new();
     if kind.name == CUSTOMER {
@@ -91,7 +90,7 @@ fn further(session: &Session, kind: &Kind) -> Result<Vec<String>, Failure> {
     Ok(further.into_iter().collect())
 }
 
-/// The columns: those of every customer or record, then the fields of the site, then all others.
+/// Column order: built-in, declared fields, undeclared fields.
 fn layout(kind: &Kind, further: &[String]) -> Layout {
     let own: &[&str] = match kind.name.as_str() {
         CUSTOMER => &OF_CUSTOMERS,
@@ -99,7 +98,7 @@ fn layout(kind: &Kind, further: &[String]) -> Layout {
     };
     let headings = kind.headings();
     let heading = |field: &KindField| {
-        // A title that several fields have would not lead back to this one.
+        // A title shared by several fields would not map back to this one on import.
         let leads_back = headings.get(&field.title.to_lowercase()) == Some(&field.name);
         let heading = if leads_back { &field.title } else { &field.name };
         heading.clone()
@@ -121,7 +120,7 @@ fn layout(kind: &Kind, further: &[String]) -> Layout {
     Layout { name: kind.name.chars().take(SHEET_LETTERS).collect(), columns: names.map(column).collect() }
 }
 
-/// A customer or record as a row: its fields beside what it has anyway.
+/// Flattens a customer or record into a row of built-in and custom fields.
 fn flat(item: &Value) -> Value {
     let mut row: Map<String, Value> = item["fields"].as_object().cloned().unwrap_or_default();
     for name in OF_CUSTOMERS.iter().chain(&OF_RECORDS) {

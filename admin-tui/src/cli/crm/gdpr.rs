@@ -1,4 +1,4 @@
-//! `strowger customer data`, `erase` and `erasures`: somebody outside wants to know what there is, or to be forgotten.
+//! `strowger customer data`, `erase` and `erasures`: GDPR access and erasure requests.
 
 use std::path::Path;
 
@@ -41,13 +41,13 @@ impl PersonArgs {
     }
 }
 
-/// Writes all data of a person into a file.
+/// Exports all of a person's data to a file.
 pub fn export_data(session: &Session, person: PersonArgs, file: &Path) -> Result<Exit, Failure> {
     let query = person.query();
     recording::download_audio(session, ops::customer_data().params(&query).target(), file)
 }
 
-/// Erases a person, and says what follows from that. Unless somebody is sure, it shows who that is and asks.
+/// Erases a person and prints the erasure status. Unless forced, it first shows the person and asks for confirmation.
 pub fn erase(session: &Session, person: PersonArgs, sure: bool) -> Result<Exit, Failure> {
     if !sure {
         if !is_interactive() {
@@ -71,7 +71,8 @@ pub fn erase(session: &Session, person: PersonArgs, sure: bool) -> Result<Exit, 
         }
     }
     if person.client.is_some() {
-        // A node of the last release would ignore the client and erase in all. It has no preview, so this fails first.
+        // A node of the previous release would ignore `client` and erase across all clients. It has no preview
+        // endpoint, so this request fails first.
         let client = session.client.clone().with_read_timeout(limits::FULL_SCAN_TIMEOUT);
         client.call(ops::customer_erasure_preview().params(&person.clone().query()))?;
     }
@@ -145,12 +146,12 @@ fn show(session: &Session, mut all: Vec<Value>) -> Result<Exit, Failure> {
     }
 }
 
-/// The text without signs that a terminal would obey. Folders of backups may have any names.
+/// Sanitises terminal control characters, because backup directory names are arbitrary.
 fn clean_lines(text: &str) -> String {
     text.lines().map(|line| format!("{}\n", sanitise(line))).collect()
 }
 
-/// An erasure in words, one line for each thing that somebody may have to answer or to do.
+/// Describes an erasure, with one line per status item or required action.
 fn words(one: &Erasure) -> String {
     let mut lines = vec![format!("{}, requested {} by {}", one.id, one.asked_at, one.by)];
     let gone = one.gone_at.as_deref().unwrap_or_default();
@@ -188,7 +189,7 @@ fn words(one: &Erasure) -> String {
     lines.join("\n") + "\n"
 }
 
-/// How far the nodes have come.
+/// Describes the purge progress across nodes.
 fn disks(one: &Erasure) -> String {
     let clean = one.nodes.iter().filter(|node| node.clean).count();
     let mut text = format!("{clean} of {} nodes", one.nodes.len());

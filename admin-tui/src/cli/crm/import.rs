@@ -82,12 +82,12 @@ fn schema(kind: &Kind) -> Schema {
 struct Import<'i> {
     session: &'i Session,
     table: &'i Table,
-    /// The fields that every upload has.
+    /// Fields common to every batch.
     upload: Value,
     /// `None` for records.
     customers: Option<CustomerColumns>,
     rejects: Rejects,
-    /// The line of each ID so far, or the count of each record without one, by hash.
+    /// Keyed by hash: the first line of each ID, or the occurrence count of each record without an ID.
     seen: HashMap<u64, u64>,
     hasher: RandomState,
     warnings: usize,
@@ -161,7 +161,7 @@ impl Import<'_> {
         Ok(if progress.rejected > 0 { Exit::Refused } else { exit })
     }
 
-    /// The upload of these rows, and those that are rejected before it.
+    /// Builds the upload for these rows, and lists the rows that fail local validation.
     fn batch(&mut self, rows: &[Row]) -> (Value, Vec<CustomerReject>) {
         let (mut lines, mut rejects) = (Vec::new(), Vec::new());
         for row in rows {
@@ -226,7 +226,7 @@ impl Import<'_> {
     }
 }
 
-/// The same on every import of this contact, however its number is formatted.
+/// Derives an ID that is stable across imports, regardless of number formatting.
 fn customer_id(customer: &CustomerLine) -> String {
     let digits =
         customer.numbers.first().map(|number| number.chars().rev().filter(|char| char.is_numeric()).take(9).collect());
@@ -240,7 +240,7 @@ fn derived_id(content: &str) -> String {
     hash.as_bytes().iter().take(14).map(|byte| char::from(b'a' + byte % 26)).collect()
 }
 
-/// The exchange's progress with this import; `None` when it does not know the import.
+/// The stored progress of an import; `None` if the server does not know it.
 fn known(session: &Session, id: &str) -> Result<Option<CustomerImport>, Failure> {
     match session.client.call(ops::import_batch_show(id)) {
         Ok(known) => Ok(Some(known)),
@@ -249,7 +249,7 @@ fn known(session: &Session, id: &str) -> Result<Option<CustomerImport>, Failure>
     }
 }
 
-/// The refused lines of an import, as far as the exchange keeps them.
+/// Fetches the rejected rows that the server has retained for an import.
 fn refused(session: &Session, id: &str) -> Result<Vec<CustomerReject>, Failure> {
     let mut all: Vec<CustomerReject> = Vec::new();
     loop {
@@ -262,7 +262,7 @@ fn refused(session: &Session, id: &str) -> Result<Vec<CustomerReject>, Failure> 
     }
 }
 
-/// The file's name, and a hash (FNV-1a) of its content and of what is imported from it.
+/// The import ID: the file name plus an FNV-1a hash of `subject` and the file content.
 fn identity(source: &Source, path: &Path, subject: &str) -> Result<String, Error> {
     let add = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
     let mut hash = subject.as_bytes().iter().fold(0xcbf2_9ce4_8422_2325, add);

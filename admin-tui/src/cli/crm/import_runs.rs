@@ -16,13 +16,13 @@ use crate::text::sanitise;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Verbs of past imports.
+/// Import history subcommands.
 #[derive(Debug, clap::Subcommand)]
 pub enum ImportVerb {
     /// List the imports of the last 30 days that changed something, oldest first
     List,
-    /// Remove the rows and DNC entries that an import added, and restore the rows that it overwrote. Rows edited
-    /// since are spared and listed
+    /// Remove the rows and DNC entries that an import added, and restore the rows that it overwrote. Rows edited since
+    /// are skipped and listed
     Undo {
         /// ID from `import list` or the import's output
         id: String,
@@ -30,7 +30,7 @@ pub enum ImportVerb {
         #[arg(long)]
         yes: bool,
     },
-    /// List all rows that an undo has spared
+    /// List all rows that an undo skipped
     Spared {
         /// ID from `import list`
         id: String,
@@ -81,7 +81,7 @@ fn undo(session: &Session, id: &str, yes: bool) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-/// Polls through a failover. The undo continues if this program ends.
+/// Polls until the undo completes, retrying across a failover. The undo continues if the CLI exits.
 fn await_end(session: &Session, mut run: ImportRun) -> Result<ImportRun, Failure> {
     let (mut retry, mut reported) = (Retry::default(), (Instant::now(), run.remaining));
     while run.state != "undone" {

@@ -1,4 +1,4 @@
-//! `strowger customer merge`: makes one customer of two who are the same person.
+//! `strowger customer merge`: merges duplicate customers.
 
 use serde_json::{Value, json};
 use strowger_api::{CustomerMerge, MergeConflict, MergeRequest, ops};
@@ -9,7 +9,7 @@ use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::text;
 
-/// The two customers.
+/// Arguments of `customer merge`.
 #[derive(Debug, clap::Args)]
 pub struct MergeArgs {
     /// Duplicate customer to merge and remove
@@ -24,7 +24,7 @@ pub struct MergeArgs {
     pub yes: bool,
 }
 
-/// Merges them. At a terminal it first shows what will happen, and asks.
+/// Merges two customers. At a terminal it first shows a preview and asks for confirmation.
 pub fn run(session: &Session, asked: &MergeArgs) -> Result<Exit, Failure> {
     if asked.dry_run {
         let preview = merge(session, asked, true)?;
@@ -54,7 +54,7 @@ fn merge(session: &Session, asked: &MergeArgs, dry_run: bool) -> Result<Customer
     session.client.send(ops::customer_merge(&asked.from), &wish)
 }
 
-/// The fate of both, as people read it.
+/// The merge result as a table row, with conflicts spelled out.
 fn row(merge: &CustomerMerge) -> Value {
     let mut row = json!(merge);
     let left = merge.left_out.iter();

@@ -1,4 +1,4 @@
-//! `strowger record …`: records of each kind that the site has, and their history.
+//! `strowger record …`: the site's custom records and their history.
 
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
@@ -15,7 +15,7 @@ use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
 use crate::text::sanitise;
 
-/// Verbs of records.
+/// Record subcommands.
 #[derive(Debug, clap::Subcommand)]
 pub enum RecordVerb {
     /// List record types and their fields
@@ -99,7 +99,7 @@ pub fn run(session: &Session, verb: RecordVerb) -> Result<Exit, Failure> {
     }
 }
 
-/// A kind of record, or the contacts, which are imported and exported in the same way.
+/// Resolves a record kind, or the `contact` pseudo-kind, which is imported and exported the same way.
 fn kind_of_file(session: &Session, name: &str) -> Result<Kind, Failure> {
     match Kind::for_contacts() {
         contacts if contacts.name == name => Ok(contacts),
@@ -107,13 +107,13 @@ fn kind_of_file(session: &Session, name: &str) -> Result<Kind, Failure> {
     }
 }
 
-/// A kind of record, or [`CUSTOMER`], with its fields.
+/// Fetches a record kind, or [`CUSTOMER`], with its fields.
 pub fn fetch_kind(session: &Session, name: &str) -> Result<Kind, Failure> {
     let kinds = session.client.call(ops::record_kinds())?;
     if let Some(kind) = kinds.into_iter().find(|kind| kind.name == name) {
         return Ok(kind);
     }
-    // The exchange says which kinds there are.
+    // Let the server report the unknown kind, since its error lists the valid ones.
     session.client.call(ops::record_list(name).param("limit", 1).json_items())?;
     Ok(Kind { name: name.to_owned(), ..Kind::default() })
 }
@@ -147,7 +147,7 @@ pub fn assignment<'a>(change: &'a str, example: &str) -> Result<(&'a str, &'a st
     })
 }
 
-/// Changes a record, or makes it if it is not there.
+/// Updates a record, or creates it if it does not exist.
 fn set(session: &Session, (kind, id): (&str, &str), version: Option<u64>, changes: &[String]) -> Result<Exit, Failure> {
     let mut patch = RecordPatch { command: Some(command_id()), version, ..RecordPatch::default() };
     for change in changes {
@@ -176,7 +176,7 @@ fn set(session: &Session, (kind, id): (&str, &str), version: Option<u64>, change
     session.one(&shape::RECORD, &record)
 }
 
-/// Says if a record is probably not meant as it was written.
+/// Warns if a saved record looks like a data entry error.
 fn tell_doubt(session: &Session, record: &Record) {
     let Record { kind, customer, fields, .. } = record;
     let zone = match fields.contains_key("date") {
@@ -189,7 +189,7 @@ fn tell_doubt(session: &Session, record: &Record) {
     }
 }
 
-/// A new record, made from the given changes only.
+/// Builds a new record from the patch alone.
 fn made(patch: RecordPatch) -> RecordRequest {
     let fields = patch.fields.into_iter();
     RecordRequest {
@@ -201,7 +201,7 @@ fn made(patch: RecordPatch) -> RecordRequest {
     }
 }
 
-/// Shows the history of the customer or record at `path`, or the version that held at a time.
+/// Prints a change history, or the version that was current at `at`.
 pub fn history(session: &Session, request: Request<Vec<PastVersion>>, at: Option<String>) -> Result<Exit, Failure> {
     let at = at.map(|at| resolve_time(&at, jiff::Timestamp::now()));
     let is_one = at.is_some();
@@ -229,7 +229,7 @@ pub fn history(session: &Session, request: Request<Vec<PastVersion>>, at: Option
             row["texts"] = json!(version.texts);
             return row;
         }
-        // Each text has a line of its own.
+        // Show each value on its own line.
         for (name, text) in &version.texts {
             if row.get(name).is_none() {
                 row[name.as_str()] = json!(text);

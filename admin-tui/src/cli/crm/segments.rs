@@ -1,5 +1,5 @@
-//! `strowger segment …`: segments of customers, what customers are worth, and formulas that are tried before they are
-//! saved. Also the steps from a name to a sale, and what stands about one customer.
+//! `strowger segment …`: customer segments, computed values and formula previews. Also formats the sales funnel and a
+//! customer's computed profile.
 
 use std::io::{self, IsTerminal};
 
@@ -12,7 +12,7 @@ use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::text;
 
-/// Verbs of segments.
+/// Segment subcommands.
 #[derive(Debug, Subcommand)]
 pub enum SegmentVerb {
     /// List segments with customer counts and segmentation progress
@@ -74,7 +74,7 @@ fn list(session: &Session) -> Result<Exit, Failure> {
     session.print(&text)
 }
 
-/// How far the last look at all customers has come, such as `sorted 3,400,000 of 10,000,000`.
+/// Progress of the latest segmentation run, such as `segmented 3,400,000 of 10,000,000`.
 fn progress(sorting: &SegmentationRun, customers: u64) -> String {
     let (looked, changed) = (grouped(sorting.looked), grouped(sorting.changed));
     match sorting.state.as_str() {
@@ -84,7 +84,7 @@ fn progress(sorting: &SegmentationRun, customers: u64) -> String {
     }
 }
 
-/// A number as people read it.
+/// Formats a number with thousands separators.
 fn grouped(number: u64) -> String {
     let digits = number.to_string();
     let mut out = String::new();
@@ -129,7 +129,7 @@ fn try_out(session: &Session, what: &str, client: Option<String>, show: usize) -
     session.print(&tried(&sum))
 }
 
-/// The result of a trial: how many, then the first ones with the reason.
+/// Formats a preview: the match count, then the first matches with explanations.
 fn tried(sum: &SegmentPreview) -> String {
     let (found, looked) = (grouped(sum.found), grouped(sum.looked));
     let mut out = format!("{found} of {looked} customers\n");
@@ -147,7 +147,7 @@ fn tried(sum: &SegmentPreview) -> String {
     out
 }
 
-/// Shows the steps from a name to a sale.
+/// Prints the sales funnel.
 pub fn print_funnel(session: &Session, client: Option<String>) -> Result<Exit, Failure> {
     let request = ops::customer_steps().params(&[("client", client)]);
     let steps = session.client.call(request)?;

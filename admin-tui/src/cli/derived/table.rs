@@ -1,4 +1,4 @@
-//! The derived verbs by domain, each family's in the order of `--help`.
+//! The derived verbs, grouped by domain. Within a family they are in `--help` order.
 
 use strowger_api::ops;
 

@@ -1,4 +1,4 @@
-//! `strowger faq …`: the usual questions of the site, and how often agents open their answers.
+//! `strowger faq …`: the site's FAQ and its view counts.
 
 use std::path::{Path, PathBuf};
 
@@ -12,7 +12,7 @@ use crate::limits;
 use crate::render::shape;
 use crate::sheet::{Column, Kind, Layout, Sheet};
 
-/// The columns of the file: the same that the site reads, and the count.
+/// Export columns: those that `[[faq]]` loads, plus the view count.
 const COLUMNS: [(&str, u8, Kind); 4] = [
     ("question", 40, Kind::Lines),
     ("answer", 60, Kind::Lines),
@@ -20,7 +20,7 @@ const COLUMNS: [(&str, u8, Kind); 4] = [
     ("opened", 10, Kind::Number),
 ];
 
-/// Verbs of usual questions.
+/// FAQ subcommands.
 #[derive(Debug, clap::Subcommand)]
 pub enum FaqVerb {
     /// List FAQ entries with view counts, or search them by relevance
@@ -53,7 +53,7 @@ pub fn run(session: &Session, verb: FaqVerb, client: Option<String>) -> Result<E
     }
 }
 
-/// All questions of the site, in its order.
+/// Fetches all FAQ entries in site order.
 fn all(session: &Session, client: Option<&String>) -> Result<Vec<Faq>, Failure> {
     let mut all: Vec<Faq> = Vec::new();
     loop {
@@ -63,7 +63,7 @@ fn all(session: &Session, client: Option<&String>) -> Result<Vec<Faq>, Failure> 
             ("limit", Some(limits::RECORDS_PAGE.to_string())),
         ];
         let page = session.client.call(ops::faq_list().params(&query))?;
-        // An older node leaves none out, and would answer the same for ever.
+        // An older node ignores `skip` and would return the same page forever.
         let is_again = !all.is_empty() && page.first() == all.first();
         if page.is_empty() || is_again {
             return Ok(all);
@@ -101,7 +101,7 @@ fn export(session: &Session, file: PathBuf, client: Option<&String>) -> Result<E
     print_summary(session, &file, count, &zone)
 }
 
-/// Refuses a workbook: the site reads a text.
+/// Accepts only CSV, because the site cannot load a workbook.
 fn check(file: &Path) -> Result<(), Failure> {
     let ending = file.extension().and_then(|ending| ending.to_str());
     if ending.is_some_and(|ending| ending.eq_ignore_ascii_case("csv")) {

@@ -17,7 +17,7 @@ use crate::render::shape;
 const UPLOAD_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Verbs of fax.
+/// Fax subcommands.
 #[derive(Debug, Subcommand)]
 pub enum FaxVerb {
     /// Send a PDF or TIFF file

@@ -93,7 +93,7 @@ pub fn translate(
     Ok(Some(replace(line, declared)))
 }
 
-/// Puts `declared` in the place of the period options.
+/// Replaces the period options with `declared`.
 fn replace(line: &[OsString], mut declared: Vec<String>) -> Vec<OsString> {
     let (mut result, mut words) = (Vec::new(), line.iter());
     while let Some(word) = words.next() {

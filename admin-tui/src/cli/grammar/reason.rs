@@ -6,7 +6,7 @@ use super::option;
 
 const ID: &str = "added_reason";
 
-/// The verbs that change something, whatever their noun.
+/// Mutating verbs, for any noun.
 const MUTATING: &str = "acknowledge activate add add-agent apply assign barge calibrate call cancel close comment complete \
     confirm convert dial disable discard dismiss distribute dnd drain dtmf enable end erase extend follow follow-me forward hangup \
     help-seen hold import install invite join keep lead link listen logout mark merge message note off offer on open park pause \

@@ -21,7 +21,7 @@ fn walk(command: &Command, path: &str, visit: &mut impl FnMut(&str, &Command)) {
     }
 }
 
-/// The parsed command on Monday, 30 March 2026.
+/// Parses a command as if today were Monday, 30 March 2026.
 fn parse(line: &str) -> Result<String, String> {
     let line: Vec<OsString> = format!("strowger {line}").split(' ').map(OsString::from).collect();
     let matches = |line: &[OsString]| help::command().try_get_matches_from(line).map_err(|error| error.to_string());

@@ -1,4 +1,4 @@
-//! `strowger flow …` and `strowger look-up test`: IVR and data dip tests.
+//! `strowger ivr …` and `strowger lookup test`: IVR and data dip tests.
 
 use clap::Subcommand;
 use strowger_api::ops;
@@ -8,7 +8,7 @@ use crate::cli::site::section::{self, SectionVerb};
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
-/// Verbs of menus and flows.
+/// IVR menu and flow subcommands.
 #[derive(Debug, Subcommand)]
 pub enum FlowVerb {
     /// Simulate an IVR call and show its prompts and destination
@@ -38,7 +38,7 @@ pub enum FlowVerb {
     Section(SectionVerb),
 }
 
-/// Verbs of places where flows look something up.
+/// Lookup (data dip) subcommands.
 #[derive(Debug, Subcommand)]
 pub enum LookupVerb {
     /// Run a lookup and show the result an IVR flow would receive
@@ -50,7 +50,7 @@ pub enum LookupVerb {
     },
 }
 
-/// Shows what a caller hears in a menu or flow.
+/// Simulates a call through a menu or flow, or runs a configuration subcommand.
 pub fn flow(session: &Session, verb: FlowVerb) -> Result<Exit, Failure> {
     let (name, keys, at, from, silent, bot, bot_data) = match verb {
         FlowVerb::Test { name, keys, at, from, silent, bot, bot_data } => (name, keys, at, from, silent, bot, bot_data),
@@ -69,7 +69,7 @@ pub fn flow(session: &Session, verb: FlowVerb) -> Result<Exit, Failure> {
     session.show(ops::flow_test().params(&query), &shape::FLOW_TEST)
 }
 
-/// Looks a key up. The exit code says what came of it, for scripts.
+/// Runs a lookup. The exit code reports the outcome, for scripts.
 pub fn run_lookup(session: &Session, verb: &LookupVerb) -> Result<Exit, Failure> {
     let LookupVerb::Test { name, key } = verb;
     let request = ops::lookup_test().param("name", name).param("key", key);

@@ -1,4 +1,4 @@
-//! `strowger say …`: a text as callers would hear it.
+//! `strowger say …`: TTS preview.
 
 use std::path::{Path, PathBuf};
 
@@ -7,10 +7,10 @@ use strowger_api::{TtsPreviewRequest, ops};
 use crate::cli::Session;
 use crate::error::{Exit, Failure};
 
-/// The file unless another one is named.
+/// Default output file.
 const FILE: &str = "say.wav";
 
-/// A text, and where it is to be heard.
+/// Arguments of `say`.
 #[derive(Debug, clap::Args)]
 pub struct SayArgs {
     /// Text to speak
@@ -26,7 +26,7 @@ pub struct SayArgs {
     pub at: Option<String>,
 }
 
-/// Has a text spoken.
+/// Synthesises the text to a file, or plays it to an extension.
 pub fn run(session: &Session, wanted: SayArgs) -> Result<Exit, Failure> {
     let SayArgs { text, voice, out, at } = wanted;
     let file = match (out, &at) {
@@ -43,7 +43,7 @@ pub fn run(session: &Session, wanted: SayArgs) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-/// Writes the sound at `path` into a file, which keeps what it has if there is no sound.
+/// Downloads the audio before writing it, so that a failure leaves an existing file intact.
 fn save(session: &Session, path: &str, file: &Path) -> Result<Exit, Failure> {
     let mut sound = Vec::new();
     session.client.download(path, &mut sound)?;

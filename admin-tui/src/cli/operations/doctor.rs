@@ -27,11 +27,11 @@ use crate::{limits, text};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Outcome {
     Fine,
-    /// Good to know. Nothing has to be done at once.
+    /// Informational; no immediate action is needed.
     Note,
-    /// The fact cannot be measured now.
+    /// The check could not be evaluated.
     Unknown,
-    /// Somebody should look at it; nothing has failed.
+    /// Needs attention, but nothing has failed.
     Warning,
     Wrong,
 }
@@ -43,7 +43,7 @@ struct Check {
 }
 
 impl Check {
-    /// For a check that reads replicated state. Without quorum that is stale, so finding nothing proves nothing.
+    /// For checks of replicated state: without quorum it may be stale, so a pass becomes `Unknown`.
     fn needs_quorum(mut self, alarms: &[Alarm]) -> Self {
         if self.outcome == Outcome::Fine && alarms.iter().any(|alarm| alarm.code == "SW0605") {
             self.outcome = Outcome::Unknown;
@@ -64,7 +64,7 @@ impl Check {
         self
     }
 
-    /// For a check of what the nodes report about themselves.
+    /// For checks of per-node status: a pass becomes `Unknown` if any node did not respond.
     fn needs_all(mut self, nodes: &[Node]) -> Self {
         let silent = nodes.iter().filter(|node| node.applied.is_none());
         let silent: Vec<&str> = silent.map(|node| node.id.as_str()).collect();
@@ -75,7 +75,7 @@ impl Check {
         self
     }
 
-    /// The same, but what it has found counts as `outcome`.
+    /// Sets the outcome of a check that did not pass.
     fn counts_as(mut self, outcome: Outcome) -> Self {
         if self.outcome != Outcome::Fine {
             self.outcome = outcome;
@@ -84,7 +84,7 @@ impl Check {
     }
 }
 
-/// Makes every check; exit code 1 when one finds something wrong. Notes and warnings do not count.
+/// Runs all checks, and exits with 1 if any fails. Notes and warnings do not affect the exit code.
 pub fn run(session: &Session) -> Result<Exit, Failure> {
     let cluster = session.client.call(ops::cluster_show())?;
     let zone = TimeZone::get(&cluster.timezone).unwrap_or(TimeZone::UTC);
@@ -128,6 +128,7 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
     if session.client.call(ops::fax_lines().json_items()).is_ok_and(|lines| !lines.is_empty()) {
         checks.push(fax_works(&overview.alarms).needs_quorum(&overview.alarms).needs_all(&nodes));
     }
+    // State hashes are comparable only at the same applied index, so let the nodes converge.
     for _ in 1..limits::HASH_ROUNDS {
         if applied_differs(&nodes) {
             std::thread::sleep(limits::HASH_PAUSE);
@@ -139,7 +140,7 @@ pub fn run(session: &Session) -> Result<Exit, Failure> {
     report(session, &checks)
 }
 
-/// The list at `path`; `None` for tokens for some queues only, which may not see it.
+/// Fetches a list; `None` if the token's scope forbids it.
 fn visible<T: DeserializeOwned>(session: &Session, request: Request<Vec<T>>) -> Result<Option<Vec<T>>, Failure> {
     match session.client.call(request) {
         Ok(list) => Ok(Some(list)),
@@ -175,7 +176,7 @@ fn report(session: &Session, checks: &[Check]) -> Result<Exit, Failure> {
     }
 }
 
-/// A check that fails when the list `wrong` is not empty.
+/// Builds a check that fails if there are any `problems`.
 fn check(name: &'static str, wrong: &[String], fine: String) -> Check {
     let detail = if wrong.is_empty() { fine } else { wrong.join(", ") };
     Check {
@@ -195,7 +196,7 @@ fn urls_answer(session: &Session) -> Check {
     some_urls_answer(endpoints.len(), &silent)
 }
 
-/// Says how many of all URLs answer, and why the others do not.
+/// Reports how many endpoints respond, and why the others do not.
 fn some_urls_answer(all: usize, silent: &[Failure]) -> Check {
     let whys = silent.iter().map(|failure| match failure {
         Failure::NoNode { tried } => tried.clone(),
@@ -267,8 +268,7 @@ fn one_version(nodes: &[Node]) -> Check {
     check("one program version", &wrong, each.join(""))
 }
 
-/// Nodes renew their certificates long before this: an earlier end shows that one does not, or that
-/// a clock is wrong.
+/// Nodes renew their certificates well before the margin, so a closer expiry indicates failed renewal or a wrong clock.
 fn certificates_last(nodes: &[Node], now: jiff::Timestamp, zone: &TimeZone) -> Check {
     let shown = |end: &jiff::Timestamp| text::local(&end.to_string(), zone);
     let (mut wrong, mut ends) = (Vec::new(), Vec::new());
@@ -294,7 +294,6 @@ fn certificates_last(nodes: &[Node], now: jiff::Timestamp, zone: &TimeZone) -> C
     check("certificates last", &wrong, fine)
 }
 
-/// The name of the check of service addresses.
 const HELD: &str = "service addresses are held";
 
 fn addresses_are_held(cluster: &Cluster, nodes: &[Node]) -> Check {
@@ -319,10 +318,10 @@ fn addresses_are_held(cluster: &Cluster, nodes: &[Node]) -> Check {
     check(HELD, &wrong, format!("{} of {0}", cluster.service_addresses.len()))
 }
 
-/// Finds trunks that calls cannot use, also where only the alarm about refused calls says so. The alarm
-/// of a trunk that cannot register comes only after a minute.
+/// Finds unusable trunks, including those known only from the rejected-calls alarm. Registration is checked directly,
+/// because its alarm is delayed by a minute.
 fn trunks_work(trunks: &[Trunk], alarms: &[Alarm]) -> Check {
-    // An earlier registration lasts for a while after the registrar has refused to renew it.
+    // A registration stays valid until it expires, even after the registrar rejects a refresh.
     let is_refused = |trunk: &Trunk| {
         let answer = trunk.answer.as_ref();
         answer.is_some_and(|answer| trunk.registered.is_none() || !answer.starts_with('2'))
@@ -358,11 +357,10 @@ fn trunks_work(trunks: &[Trunk], alarms: &[Alarm]) -> Check {
     check(TRUNKS, &unknown, "no trunks down".to_owned()).counts_as(Outcome::Unknown)
 }
 
-/// The name of the check of trunks.
 const TRUNKS: &str = "trunks can be used";
 
-/// Finds extensions without a phone for which one has tried a wrong password lately, and phones whose extension
-/// the site does not have. These are told in an alarm.
+/// Finds unregistered extensions with a recent authentication failure, and phones that use an unknown extension, which
+/// an alarm reports.
 fn phones_log_in(extensions: &[ExtensionInfo], alarms: &[Alarm]) -> Check {
     let refused = extensions.iter().filter(|one| one.registrations == 0);
     let refused = refused.filter_map(|one| Some((&one.extension, one.refused.as_ref()?)));
@@ -390,16 +388,15 @@ fn figures_add_up(figures: &[CallStats]) -> Check {
     check("offered is the sum of its parts", &wrong, format!("{} queues", figures.len()))
 }
 
-/// Each node checks its state every second. A violation is reported as an alarm by the node that
-/// answers.
+/// Each node checks its invariants every second; the responding node reports a violation as an alarm.
 fn invariants_hold(overview: &Overview) -> Check {
     let alarms = overview.alarms.iter();
     let wrong: Vec<String> = alarms.filter(|alarm| alarm.code == "SW0406").map(|alarm| alarm.what.clone()).collect();
     check("invariants hold", &wrong, "checked every second".to_owned())
 }
 
-/// The leader counts the recordings that have only one copy. Each node says whether those that it makes now
-/// are copied.
+/// The leader counts recordings with only one copy, and each node reports whether its active recordings are being
+/// replicated.
 fn recordings_are_doubled(nodes: u64, alarms: &[Alarm]) -> Check {
     let name = "recordings are on two nodes";
     if nodes < 2 {
@@ -424,7 +421,7 @@ fn fax_works(alarms: &[Alarm]) -> Check {
     })
 }
 
-/// Nodes take a backup every day, and an alarm says when that fails or when the newest is old.
+/// Nodes take a daily backup, and raise an alarm if it fails or the latest one is stale.
 fn backup_is_new(cluster: &Cluster, alarms: &[Alarm], zone: &TimeZone) -> Check {
     let name = "a backup is there";
     let late = with_remedy(alarms, "SW0128");
@@ -447,7 +444,7 @@ fn backup_is_new(cluster: &Cluster, alarms: &[Alarm], zone: &TimeZone) -> Check 
     check(name, &[], format!("latest backup {newest}"))
 }
 
-/// The alarms of one code, each with what to do.
+/// The alarms with this code, each followed by its remedy.
 fn with_remedy(alarms: &[Alarm], code: &str) -> Vec<String> {
     let alarms = alarms.iter().filter(|alarm| alarm.code == code);
     let told = alarms.map(|alarm| format!("{}; {}", alarm.what, alarm.next));

@@ -1,5 +1,5 @@
-//! `strowger events`: follows the event stream until it is interrupted, even if the node changes.
-//! After a lost connection it continues from the last cursor, so no event is missing.
+//! `strowger events`: follows the event stream until interrupted, across node failovers. After a disconnect it resumes
+//! from the last cursor, so no event is missed.
 
 use jiff::tz::TimeZone;
 use serde_json::Value;
@@ -11,13 +11,13 @@ use crate::render::{self, Output, shape};
 use crate::stream::{EventStream, StreamItem};
 use crate::{limits, text};
 
-/// Prints events until `limit` is reached, the user interrupts, or no node answers.
+/// Prints events until `limit` is reached, the user interrupts, or no node responds.
 pub fn run(session: &Session, from: &str, limit: Option<u64>) -> Result<Exit, Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
         .map_err(|error| Failure::terminal(format!("cannot start the async runtime: {error}")))?;
-    // People read times by the site's clock, programs in UTC.
+    // Tables use the site's time zone; JSON and CSV use UTC.
     let zone = match session.output {
         Output::Table => session.zone(),
         Output::Json | Output::Csv => TimeZone::UTC,
@@ -55,8 +55,8 @@ async fn follow(session: &Session, from: &str, limit: Option<u64>, zone: &TimeZo
     Ok(Exit::Done)
 }
 
-/// Opens the stream on the first node that accepts it, trying all nodes three times from `first`
-/// on. Also returns the index of that node.
+/// Opens the stream on the first node that accepts it, trying all nodes up to three times, starting at index `first`.
+/// Also returns that node's index.
 async fn open_any(session: &Session, first: usize, cursor: &str) -> Result<(usize, EventStream), Failure> {
     let access = session.client.access();
     let nodes = session.client.nodes();

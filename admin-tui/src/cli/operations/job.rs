@@ -16,7 +16,7 @@ use crate::render::{self, Output, shape};
 /// A large backlog takes hundreds of commits.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Verbs of jobs.
+/// Job subcommands.
 #[derive(Debug, Subcommand)]
 pub enum JobVerb {
     /// List undelivered jobs, failed ones first
@@ -114,7 +114,7 @@ fn list(session: &Session, filter: JobFilter) -> Result<Exit, Failure> {
         ("to", filter.to),
         ("error", filter.error),
     ]);
-    // One more than is shown tells whether the list is complete.
+    // Request one extra row to detect truncation.
     let request = request.param("limit", filter.limit.unwrap_or(limits::RECORDS_USUAL + 1));
     let mut jobs: Vec<Value> = session.client.call(request.cast())?;
     let is_cut = filter.limit.is_none() && jobs.len() > limits::RECORDS_USUAL;

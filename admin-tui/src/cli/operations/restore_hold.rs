@@ -6,7 +6,7 @@ use crate::cli::Session;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 
-/// Verbs of the hold.
+/// Restore hold subcommands.
 #[derive(Debug, clap::Subcommand)]
 pub enum RestoreVerb {
     /// Resume held work, including its backlog

@@ -1,4 +1,4 @@
-//! `strowger campaign …`: lists of calls that agents make, with their figures, and a trial of their rules.
+//! `strowger campaign …`: outbound campaigns, their statistics, and rule previews.
 
 use clap::Subcommand;
 use serde_json::{Value, json};
@@ -9,10 +9,10 @@ use crate::cli::site::edit::{self, ObjectVerb};
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 
-/// People whom a trial names unless more are wanted.
+/// Default number of matches that a preview lists.
 const NAMED: usize = 20;
 
-/// Verbs of campaigns.
+/// Campaign subcommands.
 #[derive(Debug, Subcommand)]
 pub enum CampaignVerb {
     /// Preview which customers match the campaign's rule and why, without dialling
@@ -71,7 +71,7 @@ pub fn show(session: &Session, mut campaign: Value) -> Result<Exit, Failure> {
     session.one(&shape::CAMPAIGN, &campaign)
 }
 
-/// Goes through all customers, however many requests that takes. The first people are named.
+/// Scans all customers page by page, and lists the first `limit` matches.
 fn trial(session: &Session, name: &str, limit: usize) -> Result<Exit, Failure> {
     let mut all = CampaignDryRun::default();
     loop {
@@ -106,7 +106,7 @@ fn trial(session: &Session, name: &str, limit: usize) -> Result<Exit, Failure> {
 }
 
 fn person(person: &CampaignPerson) -> Value {
-    // Their depth is lost in one line.
+    // Indentation is meaningless once the lines are joined.
     let why = person.why.iter().map(|line| line.trim_start());
     let why: Vec<&str> = why.collect();
     json!({

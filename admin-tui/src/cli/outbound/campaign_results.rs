@@ -9,7 +9,7 @@ use crate::cli::Session;
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 
-/// Prints a campaign's results. CSV has a survey's answers, or else the variants.
+/// Prints a campaign's results. CSV output has the survey answers if there are any, and otherwise the variants.
 pub(crate) fn print(session: &Session, campaign: &Campaign) -> Result<Exit, Failure> {
     let (output, results) = (session.output, &campaign.results);
     let variants: Vec<Value> = results.variants.iter().map(variant_row).collect();

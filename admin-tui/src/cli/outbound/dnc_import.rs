@@ -1,6 +1,6 @@
 //! `strowger dnc import`: stores every phone number in a file, or exits non-zero.
 //!
-//! All sheets and columns are searched. A row with a doubtful number is rejected, but its other numbers are stored.
+//! All sheets and columns are searched. A row with an ambiguous number is rejected, but its other numbers are stored.
 
 use std::collections::BTreeMap;
 
@@ -16,16 +16,16 @@ use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{Output, shape};
 
-/// Parts of headings whose columns have long numbers that are not phone numbers.
+/// Heading substrings of columns with long numbers that are not phone numbers.
 const NOT_PHONES: [&str; 14] = [
     "account", "customer", "kunde", "konto", "order", "invoice", "ticket", "iban", "zip", "post", "date", "datum",
     "time", "编号",
 ];
 
-/// Parts of headings that outweigh those.
+/// Heading substrings that override `NOT_PHONES`.
 const PHONE_HINTS: [&str; 8] = ["phone", "tel", "mobil", "cell", "fax", "contact", "daytime", "ruf"];
 
-/// Imports the file into the list at `path`, with `why` as the reason of every entry.
+/// Imports the file through `request`, with `reason` on every entry.
 pub fn run(
     session: &Session,
     args: &TableArgs,
@@ -74,7 +74,7 @@ pub fn run(
     Ok(Exit::refused_if(rejected > 0))
 }
 
-/// Stores the valid ones of these numbers, given with their lines, and returns their count.
+/// Validates `(line, number)` pairs, stores the valid numbers and returns their count.
 fn store(
     session: &Session,
     found: &[(u64, String)],
@@ -107,12 +107,12 @@ fn is_other_number(heading: &str) -> bool {
     (heading.ends_with("id") && heading != "callerid") || (has_any(&NOT_PHONES) && !has_any(&PHONE_HINTS))
 }
 
-/// Whether a number is written as only phone numbers are.
+/// Whether the text has formatting that only phone numbers have.
 fn is_formatted(text: &str) -> bool {
     cell::is_phone(text) && (text.starts_with(['+', '0', '(']) || text.contains([' ', '-']))
 }
 
-/// Assigns the columns whose headings are unknown by the content of the first rows.
+/// Infers the fields of unrecognised columns from the first rows.
 fn find_numbers(table: &mut Table) {
     let sample: Vec<Row> = table.rows().map_while(Result::ok).take(limits::IMPORT_ROWS).collect();
     let mostly = |index: usize, fits: &dyn Fn(&str) -> bool| {
@@ -136,7 +136,7 @@ fn find_numbers(table: &mut Table) {
     }
 }
 
-/// The numbers of a row, and why it is rejected nonetheless.
+/// Extracts a row's numbers, along with any reason to reject the row.
 fn numbers(table: &Table, row: &Row, locale: &Locale) -> (Vec<String>, Option<String>) {
     let (country, area) = (table.value(row, "country_code"), table.value(row, "area_code"));
     // Every cell is searched, so other defects of the row cannot hide a number.

@@ -16,16 +16,16 @@ use crate::limits;
 const EXTERNAL_ID: &str = "externalid vendorleadcode leadid clientleadid clientid clientref reference ref contactid \
     recordid crmid accountid accountnumber accountno";
 
-/// An `id` column with a smaller value is taken for row numbers.
+/// An `id` column with any value below this is treated as row numbers.
 const ROW_NUMBERS_BELOW: u64 = 100;
 
-/// Different numbers under one ID from which it is taken for the code of a vendor or batch.
+/// An ID shared by this many different numbers is treated as a vendor or batch code.
 const SHARED_ID_NUMBERS: u8 = 3;
 
-/// Bytes of a task's reason. Its column keeps the whole text.
+/// Maximum length of a task's reason in bytes. The stored column keeps the full text.
 const REASON_BYTES: usize = 500;
 
-/// What the user has decided with `--status`, by folded status. The empty key stands for all unknown ones.
+/// Treatments from `--status`, keyed by folded status. The empty key applies to all unknown statuses.
 pub(super) type StatusRules = BTreeMap<String, LeadTreatment>;
 
 pub(super) struct LeadFile {
@@ -35,7 +35,7 @@ pub(super) struct LeadFile {
     columns: Vec<LeadColumn>,
     /// The ID columns, in order of preference.
     id_columns: Vec<usize>,
-    /// Hashes of the IDs that identify nobody.
+    /// Hashes of IDs that are shared by too many leads to identify one.
     shared_ids: HashSet<u64>,
 }
 
@@ -43,7 +43,7 @@ struct LeadColumn {
     index: usize,
     /// Unique within the file.
     heading: String,
-    /// Its field, disregarding the campaign's variables.
+    /// The column's field, ignoring the campaign's variables.
     role: String,
     dnc: DncColumn,
     is_alternate: bool,
@@ -161,7 +161,8 @@ impl LeadFile {
         self.columns.iter().map(|column| column.heading.clone()).collect()
     }
 
-    /// What a row's strictest mark or status asks for, with that status. The error is an unknown status.
+    /// The strictest treatment required by a row's DNC marks and statuses, with that status. `Err` holds an unknown
+    /// status.
     pub(super) fn treatment<'r>(&self, row: &'r Row, rules: &StatusRules) -> Result<(LeadTreatment, &'r str), &'r str> {
         let (mut strictest, mut unknown) = ((LeadTreatment::Dial, ""), None);
         for status in self.values(row, "status") {
@@ -194,13 +195,13 @@ impl LeadFile {
         })
     }
 
-    /// True for a sheet that is named like `DNC`, on which every number is marked.
+    /// Whether the sheet has a name like `DNC`, which marks every number on it.
     pub(super) fn is_dnc_sheet(&self) -> bool {
         let name = self.table.sheet.as_deref().unwrap_or_default();
         treatment_of(name) == Some(LeadTreatment::Dnc)
     }
 
-    /// A row as the API takes it.
+    /// Converts a row to its API representation.
     pub(super) fn line(&self, row: &Row, (treatment, status): (LeadTreatment, &str)) -> TaskLine {
         let owned = |role| self.values(row, role).next().map(str::to_owned);
         let mut numbers = self.numbers(row, treatment).into_iter();
@@ -213,7 +214,7 @@ impl LeadFile {
             self.table.has("number") || self.table.has("email") && self.variables.iter().any(|one| one == "email");
         TaskLine {
             line: row.line,
-            // Beside a phone column, `id` may be a row number, and must never choose whom to call.
+            // If there is a phone column, `id` may be a row number, so it must never select the customer to call.
             customer: self
                 .table
                 .value(row, "customer")
@@ -257,7 +258,7 @@ impl LeadFile {
         if self.is_shifted(row) || treatment == LeadTreatment::Suppress && !self.table.has("number") {
             texts = row.non_empty_cells().filter(|text| cell::is_phone(text)).collect();
         }
-        // VICIdial has the calling code in `phone_code`, and a country's letters in `country_code`.
+        // VICIdial has the calling code in `phone_code`, and an alphabetic code in `country_code`.
         let country = self.values(row, "country_code").find(|code| code.parse::<u16>().is_ok());
         let area = self.values(row, "area_code").next();
         let numbers = texts.into_iter().flat_map(cell::split_phones);
@@ -346,7 +347,7 @@ fn schema(variables: &[String]) -> Schema {
     Schema::new(variables.chain(single).chain(repeated))
 }
 
-/// Without a status heading, takes the columns that mostly have known statuses, including `NEW` or `SALE`.
+/// If there is no status heading, infers status columns: those with mostly known statuses, including `NEW` or `SALE`.
 fn find_status(table: &mut Table) {
     if table.has("status") {
         return;
@@ -364,7 +365,7 @@ fn find_status(table: &mut Table) {
     }
 }
 
-/// Without headings, takes the only column that has phone numbers.
+/// In a file without headings, uses the only column that contains phone numbers.
 fn find_numbers(table: &mut Table) -> Result<(), Error> {
     if !table.has("number") {
         // One of VICIdial's call exports has no other number.

@@ -42,7 +42,8 @@ pub struct ImportArgs {
     /// Treat a status as dial, finished or dnc; `*` stands for all unknown ones. Repeatable
     #[arg(long, value_name = "STATUS=TREATMENT", value_delimiter = ',', value_parser = status_rule)]
     pub status: Vec<(String, LeadTreatment)>,
-    /// Treat rows without consent or with a doubtful do-not-call mark as dial, finished or dnc, instead of rejecting them
+    /// Treat rows without consent or with an ambiguous do-not-call mark as dial, finished or dnc, instead of rejecting
+    /// them
     #[arg(long, value_name = "TREATMENT", value_parser = parse_treatment)]
     pub doubtful: Option<LeadTreatment>,
 }
@@ -92,7 +93,7 @@ struct Import<'a> {
     rejects: Rejects,
     unknown: BTreeMap<String, u64>,
     warnings: usize,
-    /// Marked rows of other sheets whose numbers are invalid.
+    /// DNC rows on other sheets whose numbers are invalid.
     lost_marks: usize,
     /// Set for a dry run from feature level 3.
     preview: Option<Preview>,
@@ -291,7 +292,7 @@ impl Import<'_> {
         }
     }
 
-    /// A rejected do-not-call row becomes no lead, unless its ID has to be remembered.
+    /// A rejected do-not-call row creates no lead, unless its ID must be stored.
     fn line(&self, row: &Row, found: (LeadTreatment, &str)) -> TaskLine {
         let line = self.file.line(row, found);
         let has_id = line.lead.as_ref().is_some_and(|lead| lead.external_id.is_some());
@@ -340,7 +341,8 @@ impl Import<'_> {
         table::send(self.session, &request, &upload)
     }
 
-    /// Below feature level 3, a node would dial these rows. Marked numbers go to the DNC list, and finished rows nowhere.
+    /// Below feature level 3, a node would dial these rows, so marked numbers go to the DNC list and finished rows are
+    /// dropped.
     fn send_marks_without_lists(&self, rows: Vec<TaskLine>) -> Result<TasksImported, Failure> {
         let (mut done, mut numbers) = (TasksImported::default(), Vec::new());
         for row in rows {

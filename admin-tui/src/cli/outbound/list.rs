@@ -18,12 +18,12 @@ use crate::text::sanitise;
 /// How often a running recycle is polled.
 const POLL: Duration = Duration::from_millis(250);
 
-/// Verbs of lead lists.
+/// Lead list subcommands.
 #[derive(Debug, Subcommand)]
 pub enum LeadListVerb {
     /// List lead lists with their progress
     List {
-        /// Only those of this campaign
+        /// Filter by campaign
         campaign: Option<String>,
     },
     /// Import a lead file with all its columns. Rejected rows are skipped and cause exit code 1
@@ -33,7 +33,7 @@ pub enum LeadListVerb {
         /// List to create or extend; defaults to the file's name
         #[arg(long, visible_alias = "list", value_name = "LIST")]
         name: Option<String>,
-        /// Dial nobody until `list resume`
+        /// Do not dial until `list resume`
         #[arg(long)]
         paused: bool,
         #[command(flatten)]
@@ -136,7 +136,7 @@ pub fn run(session: &Session, verb: LeadListVerb) -> Result<Exit, Failure> {
     }
 }
 
-/// A reject file belongs to the list of its original.
+/// Derives a list name from a file name. A reject file maps to the same list as its original.
 fn name_of(file: &Path) -> String {
     let name = file.file_name().unwrap_or_default().to_string_lossy();
     let original = name.trim_end_matches(".rejected.csv");

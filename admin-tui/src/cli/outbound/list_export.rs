@@ -93,7 +93,7 @@ fn row(task: Task) -> Value {
         "task": task.id,
     });
     for (heading, text) in lead.columns {
-        // Leading white space would hide a formula from the guard.
+        // Leading whitespace would bypass the formula injection guard.
         row[format!("column {heading}")] = text.trim_start().into();
     }
     for (question, answer) in response.answers {

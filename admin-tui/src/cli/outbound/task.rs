@@ -1,5 +1,4 @@
-//! `strowger task …` and `strowger optout …`: the calls that agents have to make, what was done for them, and the
-//! numbers that nobody may dial for campaigns.
+//! `strowger task …` and `strowger dnc …`: call-list entries, their attempts, and the DNC list.
 
 use std::path::{Path, PathBuf};
 
@@ -19,7 +18,7 @@ use crate::limits;
 use crate::render::{Output, shape};
 use crate::sheet::{Column, Kind as Form, Layout, Sheet};
 
-/// Verbs of tasks.
+/// Task subcommands.
 #[derive(Debug, Subcommand)]
 pub enum TaskVerb {
     /// List tasks, newest first. A period selects those created or dialled in it
@@ -89,7 +88,7 @@ pub struct TaskFilterArgs {
     /// Filter by phone number
     #[arg(long, value_name = "NUMBER")]
     pub number: Option<String>,
-    /// When they were created or dialled.
+    /// Filters by creation or dial time.
     #[command(flatten)]
     pub period: TimeRange,
     /// Maximum rows (default 100; unlimited for exports)
@@ -97,7 +96,7 @@ pub struct TaskFilterArgs {
     pub limit: Option<usize>,
 }
 
-/// A task to be made.
+/// Arguments of `task add`.
 #[derive(Debug, clap::Args)]
 pub struct AddArgs {
     /// Campaign name
@@ -145,7 +144,7 @@ fn variable(text: &str) -> Result<(String, String), &'static str> {
     Ok((name.to_owned(), value.to_owned()))
 }
 
-/// Verbs of numbers that nobody may dial for campaigns.
+/// DNC list subcommands.
 #[derive(Debug, Subcommand)]
 pub enum OptOutVerb {
     /// List numbers on the DNC list
@@ -251,7 +250,7 @@ fn add(session: &Session, args: AddArgs) -> Result<Exit, Failure> {
     print_task(session, session.client.send(ops::task_add().json(), &request)?)
 }
 
-/// In a table, each part of the response and the lead that is set gets its own line.
+/// Prints a task. In table output, each non-empty field of the response and the lead gets its own line.
 pub fn print_task(session: &Session, mut task: Value) -> Result<Exit, Failure> {
     if let Some(fields) = task.as_object_mut().filter(|_| session.output == Output::Table) {
         let unset = [Value::Null, json!(false), json!(""), json!([])];
@@ -287,7 +286,7 @@ pub fn opt_out(session: &Session, verb: OptOutVerb, client: Option<String>) -> R
     }
 }
 
-/// Reads the selected tasks, a page at a time. True if there may be more.
+/// Calls `visit` for up to `limit` matching tasks. Returns true if there may be more.
 fn each(
     session: &Session,
     wanted: &TaskFilterArgs,
@@ -315,7 +314,7 @@ fn each(
     Ok(after.is_some())
 }
 
-/// The columns of an export: heading, width, field and form.
+/// Export columns: heading, width, field and format.
 const COLUMNS: [(&str, u8, &str, Form); 16] = [
     ("Called", 19, "at", Form::Time),
     ("Number", 18, "number", Form::Text),
@@ -372,7 +371,7 @@ fn response_columns(session: &Session, wanted: &TaskFilterArgs) -> Result<Vec<Co
     Ok(fixed.chain(own).map(|(field, heading)| Column { heading, width: 16, field, kind: Form::Text }).collect())
 }
 
-/// The rows of a task.
+/// Export rows for a task: one per attempt, or a single row if there are none.
 fn calls(task: &Task) -> Vec<Value> {
     let own = json!({
         "task": task.id, "campaign": task.campaign, "customer": task.customer, "state": task.state,

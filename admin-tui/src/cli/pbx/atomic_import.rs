@@ -73,8 +73,8 @@ impl AtomicImport {
         Ok(answer)
     }
 
-    /// Writes the reject file, and returns what to do next. It has the valid rows too: they were not stored, and
-    /// `--replace` would remove their extensions.
+    /// Writes the reject file and returns a hint for the user. The file includes the valid rows: they were not stored,
+    /// and `--replace` would otherwise remove their extensions.
     fn reject(&self, rejects: &mut Rejects, rows: &[Row], reasons: &BTreeMap<u64, String>) -> String {
         for row in rows {
             let reason = reasons.get(&row.line);

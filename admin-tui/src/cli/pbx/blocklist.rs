@@ -7,7 +7,7 @@ use crate::cli::Session;
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
-/// Verbs of the blocklist.
+/// Blocklist subcommands.
 #[derive(Debug, Subcommand)]
 pub enum BlocklistVerb {
     /// Block callers; emergency callbacks are never blocked

@@ -1,4 +1,4 @@
-//! `strowger extension …`: the list, imports from a table, forwards and do not disturb.
+//! `strowger extension …`: extension imports, SIP traces, call forwarding and DND.
 
 use clap::Subcommand;
 use strowger_api::{Action, ExtensionsImported, ops};
@@ -12,7 +12,7 @@ use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
 use crate::text::sanitise;
 
-/// Verbs of extensions.
+/// Extension subcommands.
 #[derive(Debug, Subcommand)]
 pub enum ExtensionVerb {
     /// Add or update extensions from a table (extension, password) or a FreePBX or 3CX export
@@ -46,7 +46,7 @@ pub enum ExtensionVerb {
     Edit(ObjectVerb),
 }
 
-/// Where an extension forwards its calls.
+/// Call forwarding rules.
 #[derive(Debug, clap::Args)]
 pub struct ForwardArgs {
     /// Extension number

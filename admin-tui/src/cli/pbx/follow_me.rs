@@ -14,16 +14,16 @@ pub struct FollowMeArgs {
     name: String,
     /// Turn Follow Me on or off, keeping its numbers
     state: Option<OnOff>,
-    /// Outside number or extension to ring; repeatable. Replaces the list and turns Follow Me on; "" clears it
+    /// External number or extension to ring; repeatable. Replaces the list and turns Follow Me on; "" clears it
     #[arg(long, value_name = "NUMBER")]
     to: Option<Vec<String>>,
-    /// Seconds for which the extension's own phones ring alone (default 0)
+    /// Seconds before the Follow Me numbers start ringing (default 0)
     #[arg(long, value_name = "S")]
     delay_s: Option<u64>,
-    /// Seconds for which the numbers ring (default 25)
+    /// Ring timeout of the Follow Me numbers in seconds (default 25)
     #[arg(long, value_name = "S")]
     ring_s: Option<u64>,
-    /// Whether outside numbers must press 1 to accept (default on)
+    /// Whether external numbers must press 1 to accept (default on)
     #[arg(long)]
     confirm: Option<OnOff>,
 }

@@ -1,4 +1,4 @@
-//! `strowger hours …`: shows opening hours now or on a given day, and opens or closes by hand.
+//! `strowger hours …`: shows business hours and sets manual overrides.
 
 use clap::Subcommand;
 use strowger_api::{Action, ops};
@@ -9,7 +9,7 @@ use crate::error::{Exit, Failure};
 use crate::render::shape;
 use crate::text;
 
-/// Verbs of opening hours.
+/// Business hours subcommands.
 #[derive(Debug, Subcommand)]
 pub enum HoursVerb {
     /// Show details

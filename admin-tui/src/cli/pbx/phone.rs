@@ -1,4 +1,4 @@
-//! `strowger phone …`: phones that fetch their settings from the exchange.
+//! `strowger phone …`: phone provisioning.
 
 use clap::Subcommand;
 use serde_json::Value;
@@ -12,7 +12,7 @@ use crate::error::{Exit, Failure};
 use crate::render::{Output, shape};
 use crate::text::sanitise;
 
-/// Verbs of phones that set themselves up.
+/// Provisioning subcommands.
 #[derive(Debug, Subcommand)]
 pub enum PhoneVerb {
     /// Add a phone and print its provisioning URL
@@ -71,7 +71,7 @@ fn import(session: &Session, args: &TableArgs) -> Result<Exit, Failure> {
     session.print(&format!("{counts}{}", to_enter(where_to, &answer)))
 }
 
-/// The address from which phones fetch their settings, or why there is none yet.
+/// Shows the provisioning URL, or why there is none yet.
 fn to_enter(where_to: &str, answer: &Value) -> String {
     match answer.get("url").and_then(Value::as_str) {
         Some(url) => format!("provisioning URL for {where_to}: {}\n", sanitise(url)),

@@ -8,7 +8,7 @@ use crate::cli::site::section::{self, SectionVerb};
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
-/// Verbs of the ways of calls.
+/// Route subcommands.
 #[derive(Debug, Subcommand)]
 pub enum RouteVerb {
     /// Show how a call would be routed, without placing it

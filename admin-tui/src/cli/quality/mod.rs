@@ -16,12 +16,12 @@ use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::text;
 
-/// Verbs of quality reviews.
+/// Quality review subcommands.
 #[derive(Debug, Subcommand)]
 pub enum ReviewVerb {
     /// List reviews, newest first
     List(ListArgs),
-    /// Put a finished call or conversation up for review
+    /// Request a review of a finished call or conversation
     Add(AddArgs),
     /// Start a calibration, in which reviewers score one contact independently
     Calibrate(AddArgs),

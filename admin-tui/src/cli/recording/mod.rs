@@ -1,4 +1,4 @@
-//! `strowger recording …`: recordings of calls.
+//! `strowger recording …`: call recordings.
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -17,7 +17,7 @@ use crate::limits;
 use crate::render::{self, shape};
 use crate::text::sanitise;
 
-/// Verbs of recordings.
+/// Recording subcommands.
 #[derive(Debug, Subcommand)]
 pub enum RecordingVerb {
     /// List recordings, newest first
@@ -137,7 +137,7 @@ fn hold(session: &Session, id: &str, on: bool) -> Result<Exit, Failure> {
     session.submit(ops::recording_hold(id), &LegalHoldRequest { on })
 }
 
-/// The part of the interface that gives the sound as the name of a file says.
+/// The export request, with the audio format chosen by the file extension.
 fn audio_request(id: &str, file: &Path) -> Request<ops::FileBody> {
     let ending = file.extension().unwrap_or_default();
     let is_opus = ["opus", "ogg"].iter().any(|one| ending.eq_ignore_ascii_case(one));
@@ -148,8 +148,8 @@ fn export(session: &Session, id: &str, file: &Path) -> Result<Exit, Failure> {
     download_audio(session, audio_request(id, file).target(), file)
 }
 
-/// Writes the sound at a path of the interface into a file. It gets its name when all has come, so that a
-/// refusal costs no file that was there.
+/// Downloads an API path to a file. It writes to a `.part` file and renames that on success, so that a failure leaves
+/// an existing file intact.
 pub(super) fn download_audio(session: &Session, wanted: &str, file: &Path) -> Result<Exit, Failure> {
     let unwritten = |error: std::io::Error| Failure::unwritten(file, error);
     let mut part = file.as_os_str().to_owned();
@@ -171,7 +171,7 @@ pub(super) fn download_audio(session: &Session, wanted: &str, file: &Path) -> Re
     session.print(&format!("{}\n", file.display()))
 }
 
-/// Makes a link to a recording, or to that of a call, as others reach it. Returns it with the time when it ends.
+/// Creates an externally reachable link for a recording or call ID. Returns the URL and its expiry.
 pub fn create_recording_link(client: &Client, id: &str) -> Result<(String, String), Failure> {
     let made = client.call(ops::recording_link(id))?;
     Ok((external_endpoint(client).url(&made.path), made.expires_at.into()))
@@ -180,12 +180,12 @@ pub fn create_recording_link(client: &Client, id: &str) -> Result<(String, Strin
 fn link(session: &Session, id: &str) -> Result<Exit, Failure> {
     let (url, expires_at) = create_recording_link(&session.client, id)?;
     let link = json!({ "url": url, "expires_at": expires_at });
-    // Only the link, so that it can be copied.
+    // Print only the URL, so that it can be copied.
     session.field(&shape::RECORDING_LINK, &link, "url")
 }
 
-/// A node as people at other machines reach it. On a machine of the exchange this program talks to 127.0.0.1,
-/// which is of no use to them. A link works at every node.
+/// An endpoint that other hosts can reach. On a cluster host the CLI connects to 127.0.0.1, so this substitutes a
+/// node's address; links are valid on every node.
 pub fn external_endpoint(client: &Client) -> Endpoint {
     let own = client.endpoint(client.attached());
     if !own.is_loopback() {

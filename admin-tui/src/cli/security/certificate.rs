@@ -10,7 +10,7 @@ use crate::endpoint::read_small;
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
-/// Verbs of the certificate.
+/// Certificate subcommands.
 #[derive(Debug, Subcommand)]
 pub enum CertificateVerb {
     /// Install or replace the certificate on all nodes, without dropping calls

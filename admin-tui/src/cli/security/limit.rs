@@ -1,4 +1,4 @@
-//! `strowger limit …` and `strowger ban …`: limits of calls outside, and sources that are held back.
+//! `strowger limit …` and `strowger ban …`: outbound call limits and IP bans.
 
 use clap::Subcommand;
 use serde_json::Value;
@@ -9,7 +9,7 @@ use crate::error::{Exit, Failure};
 use crate::render::shape;
 use crate::text;
 
-/// Verbs of sources that are held back.
+/// Ban subcommands.
 #[derive(Debug, Subcommand)]
 pub enum BanVerb {
     /// Temporarily ban an IP address or network; phones already registered from it are exempt
@@ -26,7 +26,7 @@ pub enum BanVerb {
 }
 
 pub fn print_report(session: &Session, mut report: Value) -> Result<Exit, Failure> {
-    // Only its parts have times.
+    // Only the nested calls have timestamps.
     let parts = &shape::LIMITED_CALL;
     session.localise(parts, std::slice::from_mut(&mut report));
     session.one(&shape::LIMIT_REPORT, &report)

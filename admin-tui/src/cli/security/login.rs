@@ -1,9 +1,8 @@
-//! `strowger login URL`: stores what a user needs to reach a cluster from another machine: the URLs
-//! of its nodes, the certificate of its CA, and a session or access token.
+//! `strowger login URL`: stores what remote access to a cluster needs: the node URLs, the CA certificate, and a session
+//! or access token.
 //!
-//! The certificate comes from the node itself, so a person compares its fingerprint first. The
-//! password or token is sent only to a node with a certificate of that CA, and nothing is stored before a node
-//! has answered.
+//! The CA certificate is fetched from the node itself, so the user verifies its fingerprint first. The password or
+//! token is sent only to a node with a certificate from that CA, and nothing is stored until a node has responded.
 
 use std::io::{self, BufRead, IsTerminal, Read};
 
@@ -22,7 +21,7 @@ use crate::files::{self, CredentialFiles};
 use crate::render::{self, Output};
 use crate::{limits, nodes, text, tls};
 
-/// The node to log in at.
+/// Arguments of `login`.
 #[derive(Debug, clap::Args)]
 pub struct LoginArgs {
     /// URL of a node, such as https://192.0.2.11:8080
@@ -35,10 +34,11 @@ pub struct LoginArgs {
     pub fingerprint: Option<String>,
 }
 
-/// The error with which a node asks for the second factor.
+/// Error code with which a node requests the second factor.
 const TOTP_REQUIRED: &str = "SW0751";
 
-/// Asks for what the command line does not say, checks it and stores it. `given` are the files that it names.
+/// Prompts for missing credentials, verifies them and stores them. `credential_files` are those given on the command
+/// line.
 pub fn run(output: Output, given: &CredentialFiles, login: &LoginArgs) -> Result<Exit, Failure> {
     let endpoint = Endpoint::parse(&login.url)?;
     let roots = match &given.ca {
@@ -61,7 +61,7 @@ pub fn run(output: Output, given: &CredentialFiles, login: &LoginArgs) -> Result
         (None, None) => ask_token()?,
     };
     let client = connect(Some(token.clone()))?;
-    // The given one comes first, and the others are for when it is down.
+    // The given node comes first; the others are for failover.
     let nodes = nodes::find_reachable(&client, limits::ANSWER_TIMEOUT)?;
     let urls: Vec<String> = nodes.iter().map(ToString::to_string).collect();
     let folder = files::save_login(&urls, &token, user.as_deref(), &roots)?;
@@ -118,7 +118,7 @@ fn read_line() -> Result<String, Failure> {
     Ok(line.trim_end_matches(['\r', '\n']).to_owned())
 }
 
-/// The certificate of the CA that a node presents, once its fingerprint was compared.
+/// Fetches a node's CA certificate and verifies its fingerprint.
 fn trusted(endpoint: &Endpoint, known: Option<&str>) -> Result<CertificateDer<'static>, Failure> {
     let authority = tls::fetch_ca(endpoint)?;
     let found = fingerprint(&authority);
@@ -147,7 +147,7 @@ fn fingerprint(certificate: &[u8]) -> String {
     pairs.join(":")
 }
 
-/// A fingerprint without colons, in small letters. Words before it are left out.
+/// Normalises a fingerprint to lower case without colons, dropping any leading label.
 fn digits(fingerprint: &str) -> String {
     let last = fingerprint.trim().rsplit([' ', '=']).next();
     let digits = last.unwrap_or_default().chars().filter(|c| *c != ':');
@@ -167,7 +167,7 @@ fn unanswered(error: &io::Error) -> Failure {
     Failure::terminal(format!("cannot read input: {error}"))
 }
 
-/// The token from a pipe, or typed without being shown.
+/// Reads the token from a pipe, or prompts for it without echo.
 fn ask_token() -> Result<Token, Failure> {
     let mut text = String::new();
     let stdin = io::stdin();

@@ -1,4 +1,4 @@
-//! `strowger token …` and `strowger audit`: access tokens, and who gave which command.
+//! `strowger token …` and `strowger audit`: access tokens and the audit log.
 
 use std::fs::OpenOptions;
 use std::io::{self, Write};
@@ -14,7 +14,7 @@ use crate::error::{Exit, Failure};
 use crate::limits;
 use crate::render::{Output, shape};
 
-/// Verbs of access tokens.
+/// Token subcommands.
 #[derive(Debug, Subcommand)]
 pub enum TokenVerb {
     /// Create a token; its secret is shown only once
@@ -56,7 +56,7 @@ pub enum TokenVerb {
     RenewAdmin,
 }
 
-/// Selects commands of the audit trail.
+/// Audit log filters.
 #[derive(Debug, clap::Args)]
 pub struct AuditArgs {
     /// Optional; accepted for consistency with other commands
@@ -98,7 +98,7 @@ pub fn run(session: &Session, verb: TokenVerb) -> Result<Exit, Failure> {
                 auto_answer,
             };
             let made = session.client.send(ops::token_create().json(), &wish)?;
-            // Print only the token, so that it can be sent into a file.
+            // Print only the token, so that it can be redirected to a file.
             session.field(&shape::NEW_TOKEN, &made, "token")
         }
         TokenVerb::RenewAdmin => renew(session),
@@ -111,7 +111,7 @@ pub(crate) fn text_field(item: &Value, field: &str) -> String {
     crate::text::sanitise(word).into_owned()
 }
 
-/// Replaces the admin token, also in the file that this command read the old one from.
+/// Rotates the admin token, and updates the file that the old one was read from.
 fn renew(session: &Session) -> Result<Exit, Failure> {
     let file = session.client.access().token_file.as_deref();
     let (new, answer) = session.client.call_with_json(ops::token_renew_admin())?;
@@ -132,12 +132,12 @@ fn renew(session: &Session) -> Result<Exit, Failure> {
     }
 }
 
-/// Writes the new token over the old one. The file keeps its owner and its rights, since it may
-/// belong to the daemon's user.
+/// Overwrites the token in place, preserving the file's owner and permissions, since it may belong to the daemon's
+/// user.
 fn replace(file: &Path, token: &str) -> io::Result<()> {
     let line = format!("{token}\n");
     if std::fs::read_to_string(file)? == line {
-        // The node of this machine was faster.
+        // The local node has already updated the file.
         return Ok(());
     }
     let mut open = OpenOptions::new().write(true).open(file)?;
@@ -145,7 +145,7 @@ fn replace(file: &Path, token: &str) -> io::Result<()> {
     open.set_len(line.len() as u64)
 }
 
-/// Lists commands of people and programs, newest first, read page by page.
+/// Lists audit log entries, newest first, fetching page by page.
 pub fn audit(session: &Session, asked: &AuditArgs) -> Result<Exit, Failure> {
     if asked.findings {
         return session.list(ops::audit_findings(), &shape::AUDIT_FINDING);
@@ -171,7 +171,7 @@ pub fn audit(session: &Session, asked: &AuditArgs) -> Result<Exit, Failure> {
         entries.extend(found);
     }
     session.localise(&shape::AUDIT, &mut entries);
-    // Programs that asked for a number know that there may be more.
+    // No truncation warning if the limit was explicit.
     if more && asked.last.is_none() {
         match session.output {
             Output::Json => crate::cli::listing::warn_truncated(Output::Json, None, "use --limit N for more"),

@@ -75,13 +75,13 @@ pub struct UserChanges {
     /// Replace the teams of a team lead; repeatable
     #[arg(long = "team", value_name = "NAME")]
     teams: Option<Vec<String>>,
-    /// Remove the queue limit
+    /// Remove the queue restriction
     #[arg(long, conflicts_with = "queues")]
     all_queues: bool,
     /// Limit the user to this client
     #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     client: Option<String>,
-    /// Remove the client limit
+    /// Remove the client restriction
     #[arg(long, conflicts_with = "client")]
     no_client: bool,
 }

@@ -162,14 +162,14 @@ pub(crate) fn add_agent(session: &Session, queue: &str, agent: &str, for_s: Opti
     print_loan(session, &session.client.send(ops::queue_add_agent().json(), &loan)?)
 }
 
-/// Ends a loan, a permanent membership, or both.
+/// Ends a temporary assignment, a permanent membership, or both.
 pub(crate) fn remove_agent(session: &Session, queue: &str, agent: &str) -> Result<Exit, Failure> {
     let fetch = || session.client.call(ops::agent_show(agent));
     if fetch()?.loans.contains_key(queue) {
         let answer = session.client.call(ops::queue_remove_agent(queue, agent).json())?;
         match fetch() {
             Ok(agent) if agent.queues.iter().any(|own| own == queue) => {}
-            // A borrowed agent leaves the token's scope with the loan.
+            // A temporarily assigned agent leaves the token's scope when the assignment ends.
             Ok(_) | Err(Failure::Answered { status: Some(403), .. }) => return print_loan(session, &answer),
             Err(failure) => return Err(failure),
         }
@@ -196,7 +196,7 @@ fn send(session: &Session, edits: Vec<SiteEdit>, mut options: ChangeOptions) -> 
     })
 }
 
-/// A request for these edits, with the local files that their values name.
+/// Builds an edit request, attaching the local files that the values reference.
 pub fn edit_request(edits: Vec<SiteEdit>) -> Result<SiteEdits, Failure> {
     let mut attachments = BTreeMap::new();
     for (key, value) in edits.iter().flat_map(|edit| &edit.values) {

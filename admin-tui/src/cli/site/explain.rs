@@ -1,6 +1,5 @@
-//! `strowger site explain KEY`: the meaning of a key of the site file. It is read from
-//! `docs/reference/site-file.md`, which is made from the tables that read site files and is part of this program,
-//! so no cluster is needed.
+//! `strowger site explain KEY`: documents a site file key. The text comes from `docs/reference/site-file.md`, which is
+//! generated from the site file schema and embedded in the binary, so no cluster is needed.
 
 use serde_json::{Value, json};
 use strowger_api::Problem;
@@ -14,18 +13,17 @@ const PAGE: &str = include_str!("../../../../docs/reference/site-file.md");
 /// A key of the site file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Key<'p> {
-    /// Its section, such as `queue`.
+    /// Section name, such as `queue`.
     section: &'p str,
     name: &'p str,
-    /// The kind of value, with the range of a number behind it.
+    /// The value type, followed by the range for numbers.
     value: String,
-    /// The value that holds if the key is not written.
     default: String,
     meaning: String,
     example: String,
 }
 
-/// Prints the keys that `wanted` names: a section, a key, or a section and a key.
+/// Prints the keys that match `query`: a section, a key, or `section.key`.
 pub fn run(output: Output, wanted: &str) -> Result<Exit, Failure> {
     let wanted = wanted.trim_matches(['[', ']', ' ']);
     let keys = keys();
@@ -45,7 +43,8 @@ pub fn run(output: Output, wanted: &str) -> Result<Exit, Failure> {
     print(&parts.collect::<Vec<_>>().join("\n"))
 }
 
-/// The keys of a section with this name, else those of this name. `queue` is a section, and also a key of others.
+/// The keys of the section with this name, or else the keys with this name. Sections take precedence, since `queue` is
+/// both.
 fn meant<'k, 'p>(keys: &'k [Key<'p>], wanted: &str) -> Vec<&'k Key<'p>> {
     let section: Vec<&Key<'p>> = keys.iter().filter(|key| key.section == wanted).collect();
     if !section.is_empty() {
@@ -78,8 +77,8 @@ impl Key<'_> {
         })
     }
 
-    /// The same for a table of many keys. It has no column for the words that may be written, which can be many: they
-    /// stand behind the meaning, unless that names them all.
+    /// The key as a row of a section's table. Allowed values can be too many for a column, so they are appended to the
+    /// description unless it already lists them all.
     fn line(&self) -> Value {
         let mut item = self.item();
         let mut words = self.value.split('`').skip(1).step_by(2);
@@ -91,7 +90,7 @@ impl Key<'_> {
     }
 }
 
-/// All keys of the page, in its order.
+/// Parses all keys from the reference page, in order.
 fn keys() -> Vec<Key<'static>> {
     let mut keys: Vec<Key<'_>> = Vec::new();
     let (mut section, mut examples) = ("", Vec::new());
@@ -101,16 +100,16 @@ fn keys() -> Vec<Key<'static>> {
             section = heading.trim_matches(['[', ']', '`']);
             examples.clear();
         } else if let Some(rest) = part(line) {
-            // Its keys are written within the value of another key.
+            // These keys are nested in the value of another key.
             section = rest.split('`').next().unwrap_or_default();
             examples.clear();
         } else if let Some(headings) = line.strip_prefix("| Key |") {
             columns = headings.split('|').map(str::trim).collect();
         } else if let Some(row) = line.strip_prefix("| `") {
-            // A cell may have a `|` of its own, which is written `\|`.
+            // A literal `|` in a cell is escaped as `\|`.
             let row = row.replace("\\|", "\u{0}");
             let cells = row.split('|').map(|cell| cell.trim().replace('\u{0}', "|"));
-            // The first one has the name.
+            // The first cell is the key name.
             let cells: Vec<String> = cells.skip(1).collect();
             let cell = |heading: &str| {
                 let place = columns.iter().position(|column| *column == heading)?;
@@ -137,7 +136,7 @@ fn keys() -> Vec<Key<'static>> {
     keys
 }
 
-/// The rest of a line that begins a table of the parts of a value: its key, and what follows.
+/// If the line introduces a table of nested keys, returns the rest of it, starting at the parent key.
 fn part(line: &str) -> Option<&str> {
     line.strip_prefix("Each entry in `")
 }

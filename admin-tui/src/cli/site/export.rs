@@ -1,8 +1,7 @@
-//! `strowger site show --to FOLDER`: writes the site in force with the files that it names, so that `site apply` takes it
-//! as it is.
+//! `strowger site show --to DIR`: exports the active site with the files it references, ready for `site apply`.
 //!
-//! Passwords stay in the exchange. Nothing is written outside of the folder: a file that the site names elsewhere gets a
-//! place in it, and the site file names that.
+//! Passwords are not exported. Nothing is written outside the directory: files referenced from elsewhere are relocated
+//! into it, and the site file is rewritten to match.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
@@ -16,10 +15,10 @@ use crate::cli::Session;
 use crate::error::{Exit, Failure};
 use crate::text;
 
-/// The folder in the new one for files that the site names elsewhere.
+/// Subdirectory for files referenced from outside the site's directory.
 const ELSEWHERE: &str = "elsewhere";
 
-/// Writes the site in force into a new folder.
+/// Exports the active site to a new directory.
 pub(crate) fn write(session: &Session, folder: &Path) -> Result<Exit, Failure> {
     let shown = session.client.call(ops::site_show())?;
     let site = shown.text.unwrap_or_default();
@@ -62,7 +61,7 @@ pub(crate) fn write(session: &Session, folder: &Path) -> Result<Exit, Failure> {
     session.print(&format!("{}\n", file.display()))
 }
 
-/// Writes a new file. A site can name files in folders.
+/// Creates a file and its parent directories. Fails if the file exists.
 fn put(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
     if let Some(folder) = path.parent() {
         std::fs::create_dir_all(folder)?;
@@ -70,7 +69,7 @@ fn put(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
     std::fs::File::create_new(path)?.write_all(bytes)
 }
 
-/// The places in the folder of the files without secrets, by the paths that the site has for them.
+/// Maps the path of each non-secret file in the site to its path in the export directory.
 fn places(named: &[ReferencedFile]) -> BTreeMap<String, String> {
     let mut places = BTreeMap::new();
     let mut taken: BTreeSet<String> = BTreeSet::from(["site.toml".to_owned()]);
@@ -82,7 +81,7 @@ fn places(named: &[ReferencedFile]) -> BTreeMap<String, String> {
             let name = Path::new(path).file_name().and_then(|name| name.to_str());
             place = format!("{ELSEWHERE}/{}", name.unwrap_or("file"));
         }
-        // Two folders may have files of the same name.
+        // Files from different directories may have the same name.
         while !taken.insert(place.clone()) {
             place = format!("{ELSEWHERE}/{place}");
         }
@@ -91,13 +90,13 @@ fn places(named: &[ReferencedFile]) -> BTreeMap<String, String> {
     places
 }
 
-/// True for a path that leads into the folder of the site file, and nowhere else.
+/// Whether the path stays within the site file's directory.
 fn is_inside(path: &str) -> bool {
     let mut parts = Path::new(path).components().peekable();
     parts.peek().is_some() && parts.all(|part| matches!(part, Component::Normal(_)))
 }
 
-/// The text of the site with the new places of its files.
+/// Rewrites the paths of relocated files in the site text.
 fn moved(site: &str, named: &[ReferencedFile], places: &BTreeMap<String, String>) -> String {
     let mut text = site.to_owned();
     let mut others: Vec<(&ReferencedFile, &String)> = named
@@ -105,10 +104,10 @@ fn moved(site: &str, named: &[ReferencedFile], places: &BTreeMap<String, String>
         .filter_map(|one| Some((one, places.get(&one.path)?)))
         .filter(|(one, place)| !one.is_secret && one.path != **place)
         .collect();
-    // From the end, so that the places before stay.
+    // Replace back to front, so that earlier spans stay valid.
     others.sort_by_key(|(one, _)| std::cmp::Reverse(one.span.start));
     for (one, place) in others {
-        // A text in JSON is one in TOML as well.
+        // A JSON string is also a valid TOML string.
         let quoted = serde_json::Value::from(place.as_str()).to_string();
         text.replace_range(one.span.clone(), &quoted);
     }

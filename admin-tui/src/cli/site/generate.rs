@@ -1,8 +1,8 @@
-//! `strowger site new`: writes the site file of a small company, with comments, so that nobody has
-//! to begin with an empty one. It takes flags, or asks on a terminal if there are none.
+//! `strowger site new`: generates a commented starter site file for a small company. It takes flags, or prompts at a
+//! terminal if there are none.
 //!
-//! Each fact without a flag has a usual value, or comes from the cluster if one answers. From then
-//! on the file is text for people; this program never reads it again.
+//! Settings without a flag use a default, or come from the cluster if one is reachable. The result is meant to be
+//! edited by hand; the generator never reads it back.
 
 mod carrier;
 mod countries;
@@ -33,7 +33,7 @@ use crate::error::{self, Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::text::sanitise;
 
-/// Facts for a new site file.
+/// Arguments of `site new`.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct NewSite {
     /// Output file
@@ -89,51 +89,51 @@ pub struct NewSite {
     pub force: bool,
 }
 
-/// Checked facts, as the file tells them.
+/// Validated settings for the generated file.
 #[derive(Debug)]
 struct Plan {
     file: String,
-    /// The company as its people write it.
+    /// The company's display name.
     company: String,
-    /// The same as a name of the site.
+    /// The tenant name derived from it.
     name: String,
     domain: String,
     country: Option<Country>,
-    /// That of the country, or else of the site in force.
+    /// The country's time zone, or else the active site's.
     timezone: Option<String>,
     people: ExtensionRoster,
     number: String,
     queue: String,
     service_level: ServiceLevel,
     template: Option<Template>,
-    /// Carriers, the first choice first.
+    /// Carriers in failover order.
     trunks: Vec<Carrier>,
     place: Place,
 }
 
-/// Where phones find the exchange.
+/// Service addresses and their failover mode.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Place {
     addresses: Vec<String>,
     takeover: String,
 }
 
-/// Facts about the cluster, if one answers.
+/// Settings from the cluster, if one is reachable.
 #[derive(Debug, Default)]
 struct Known {
-    /// The site in force.
+    /// The active site configuration.
     site: toml::Table,
     /// The nodes' own addresses.
     nodes: Vec<String>,
 }
 
-/// Writes the file.
+/// Generates the site file.
 pub fn run(output: Output, wanted: &NewSite, session: Option<&Session>) -> Result<Exit, Failure> {
     let known = session.map(Known::of).unwrap_or_default();
     let mut wanted = wanted.clone();
     let terminals = std::io::stdin().is_terminal() && std::io::stderr().is_terminal();
     if wanted.is_bare() && terminals && output == Output::Table {
-        // Nobody should answer questions for a file that is refused at the end.
+        // Fail before prompting if the file cannot be written anyway.
         if !wanted.force && wanted.file.exists() {
             return Err(exists(&wanted.file));
         }
@@ -199,14 +199,13 @@ impl Known {
         self.site.get("tenant")?.get(key)?.as_str()
     }
 
-    /// The domain, if nobody says it, of a company with this name in the site file.
+    /// The default SIP domain for a tenant name.
     fn domain(&self, name: &str) -> String {
         let known = self.tenant("domain").map(str::to_owned);
         known.unwrap_or_else(|| usual_domain(name))
     }
 
-    /// The place of phones and trunks, if nobody says it: that of the site in force, or the nodes'
-    /// own addresses, or that of this machine.
+    /// Default addressing: the active site's, or else the nodes' own addresses, or else this host's.
     fn place(&self) -> Place {
         let of_site = || {
             let cluster = self.site.get("cluster")?;
@@ -224,7 +223,7 @@ impl Known {
     }
 }
 
-/// The address of this machine on the way to others; nothing is sent.
+/// This host's source address on the default route. No packet is sent.
 fn own_address() -> String {
     let address = || {
         let socket = UdpSocket::bind("0.0.0.0:0").ok()?;
@@ -297,13 +296,13 @@ impl NewSite {
     }
 }
 
-/// Questions at a terminal.
+/// Interactive prompts.
 struct Questions<'i> {
     input: &'i mut dyn BufRead,
 }
 
 impl Questions<'_> {
-    /// Asks until `check` accepts the answer. An empty one means the usual value.
+    /// Prompts until `check` accepts the answer. An empty answer selects the default.
     fn ask<T>(
         &mut self,
         question: &str,
@@ -326,7 +325,7 @@ impl Questions<'_> {
         }
     }
 
-    /// The same for a thing that the company may not have.
+    /// Like `ask`, for an optional value.
     fn ask_for_one<T>(
         &mut self,
         question: &str,
@@ -341,7 +340,7 @@ impl Questions<'_> {
     }
 }
 
-/// The parts of an answer between commas.
+/// Splits a comma-separated list.
 fn parts(answer: &str) -> Vec<String> {
     let parts = answer.split(',').map(str::trim);
     parts.map(str::to_owned).collect()
@@ -349,7 +348,7 @@ fn parts(answer: &str) -> Vec<String> {
 
 const USUAL_EXTENSIONS: &str = "1001-1020";
 const USUAL_QUEUE: &str = "main";
-/// Inside numbers for a queue that has no number outside; the first that is no extension.
+/// Internal numbers for a queue without a DID. The first that is not an extension is used.
 const USUAL_NUMBERS: [&str; 4] = ["4008", "4000", "8000", "100"];
 
 fn usual_name(known: &Known) -> String {
@@ -391,7 +390,7 @@ impl Plan {
         })
     }
 
-    /// Name of the table with the phones' passwords.
+    /// File name of the extension table, which holds the SIP passwords.
     fn people_file(&self) -> String {
         let stem = self.file.strip_suffix(".toml").unwrap_or(&self.file);
         format!("{stem}-extensions.csv")
@@ -402,7 +401,7 @@ fn is_of_names(one: char) -> bool {
     one.is_alphanumeric() || ".-_+*#".contains(one)
 }
 
-/// A name as the site file takes it: letters of any script, digits and a few signs.
+/// Validates a site file name: letters of any script, digits and some punctuation.
 fn named(what: &str, name: &str) -> Result<String, Failure> {
     if !name.is_empty() && name.chars().count() <= 64 && name.chars().all(is_of_names) {
         return Ok(name.to_owned());
@@ -411,10 +410,10 @@ fn named(what: &str, name: &str) -> Result<String, Failure> {
     Err(Failure::usage(what, "use letters, digits and . - _ + * #"))
 }
 
-/// The company's name as the site file takes it: what does not fit becomes a hyphen.
+/// Derives a tenant name from a company name, replacing invalid characters with hyphens.
 fn site_name(company: &str) -> Result<String, Failure> {
     let words = company.split(|one: char| !is_of_names(one));
-    // A word such as `&` leaves nothing, and a lone sign says nothing either.
+    // Drop empty and punctuation-only words, such as `&`.
     let words = words.filter(|word| word.chars().any(char::is_alphanumeric));
     let name = words.collect::<Vec<_>>().join("-");
     named("name", if name.is_empty() { company } else { &name })
@@ -446,7 +445,7 @@ fn beside(path: &Path, name: &str) -> PathBuf {
     path.with_file_name(name)
 }
 
-/// The company's number without the signs between its digits.
+/// Validates the main number and strips its separators, or picks a free default.
 fn number(wanted: Option<&str>, people: &ExtensionRoster) -> Result<String, Failure> {
     let Some(wanted) = wanted else {
         let mut free = USUAL_NUMBERS.iter().filter(|number| !people.contains(number));
@@ -481,7 +480,7 @@ fn place(wanted: &[String], known: &Known) -> Result<Place, Failure> {
         };
         addresses.push(parsed);
     }
-    // Addresses that machines have of their own cannot move.
+    // A node's own address cannot float to another node.
     let is_own = |address: &std::net::Ipv4Addr| !address.is_loopback() && known.nodes.contains(&address.to_string());
     let takeover = if addresses.iter().any(is_own) { "reinvite" } else { "address" };
     Ok(Place { addresses: addresses.iter().map(ToString::to_string).collect(), takeover: takeover.to_owned() })
@@ -500,7 +499,7 @@ fn write(path: &Path, text: &str, force: bool, mode: u32) -> Result<(), Failure>
     options.write(true).mode(mode);
     options.create_new(true);
     if force {
-        // A file that exists would keep its mode.
+        // Remove it first, because an existing file would keep its mode.
         let _ = std::fs::remove_file(path);
     }
     let written = options.open(path).and_then(|mut file| file.write_all(text.as_bytes()));

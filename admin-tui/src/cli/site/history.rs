@@ -20,7 +20,7 @@ pub struct HistoryArgs {
     /// Compare it with this version instead of the preceding one
     #[arg(long, value_name = "VERSION", requires = "number")]
     base: Option<u64>,
-    /// List the versions below this one
+    /// List versions older than this one
     #[arg(long, value_name = "VERSION", conflicts_with = "number")]
     before: Option<u64>,
     #[command(flatten)]

@@ -1,7 +1,7 @@
-//! `strowger site …`: sends a site file with the files it names, and shows the changes.
+//! `strowger site …`: uploads a site file with the files it references, and shows the diff.
 //!
-//! The exchange validates the file. Here it is read only to find the keys that name files, such
-//! as `greeting` or `music`, so that those files can be sent too.
+//! The server validates the file. The CLI parses it only to find the keys that reference files, such as `greeting` or
+//! `music`, so that it can upload those too.
 
 pub mod edit;
 pub mod explain;
@@ -31,7 +31,7 @@ use crate::error::{self, Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::{limits, text};
 
-/// Verbs of the site.
+/// Site configuration subcommands.
 #[derive(Debug, Subcommand)]
 pub enum SiteVerb {
     /// Generate a commented site file for a small company; prompts for missing values
@@ -73,10 +73,10 @@ pub enum SiteVerb {
     },
 }
 
-/// The code with which the exchange says how many texts of a site are still to be spoken.
+/// Error code with which the server reports how many TTS prompts are still to be synthesised.
 const TEXTS_LEFT: &str = "SW0231";
 
-/// Runs a verb of the site. Some need no `session`, since there may be no cluster yet.
+/// Runs a site subcommand. `session` is lazy, because some subcommands work without a cluster.
 pub fn run(
     output: Output,
     verb: SiteVerb,
@@ -146,8 +146,8 @@ fn is_removal(line: &str) -> bool {
             .any(|(old, new)| matches!(new, "none" | "off") || old.matches(',').count() > new.matches(',').count())
 }
 
-/// Sends a site again as long as texts of it are left, because the exchange has no time for many in one request. `tell`
-/// gets how many these are. If that was so before, nothing is gained any more, and it is the answer.
+/// Resends a site while TTS prompts are pending, because one request has time to synthesise only some. Each progress
+/// message goes to `on_progress`. A repeated message means no progress, and is returned as the error.
 fn until_spoken(
     mut send: impl FnMut() -> Result<Value, Failure>,
     mut tell: impl FnMut(&str),
@@ -164,7 +164,7 @@ fn until_spoken(
     }
 }
 
-/// Prints the text of the site as it was applied, so that it can be edited and applied again.
+/// Prints the site file as it was applied, so that it can be edited and reapplied.
 fn show(session: &Session) -> Result<Exit, Failure> {
     let version = session.client.call(ops::site_show().json())?;
     if session.output != Output::Table {
@@ -175,7 +175,7 @@ fn show(session: &Session) -> Result<Exit, Failure> {
     session.print(&lines.collect::<String>())
 }
 
-/// Maps a site refused by the exchange to the exit code for an invalid file.
+/// Maps the server's rejection of a site to the exit code for an invalid file.
 pub(super) fn invalid(failure: Failure) -> Failure {
     match failure {
         Failure::Answered { status: status @ Some(400 | 413 | 422), problem, .. } => {
@@ -189,9 +189,9 @@ fn clean_line(line: &str) -> String {
     line.split('\t').map(text::sanitise).collect::<Vec<_>>().join("\t")
 }
 
-/// Prints what a site file does. Mistakes go to stderr, one on each line.
+/// Validates and summarises a site file. Errors go to stderr, one per line.
 fn check(session: &Session, file: &Path) -> Result<Exit, Failure> {
-    // The exchange names missing files together with the other mistakes.
+    // The server reports missing files along with the other errors.
     let upload = read(file, true, Missing::LeftOut)?;
     let answer = session.client.send(ops::site_check().json(), &upload)?;
     let report: SiteReport = session.client.decode(&answer)?;
@@ -215,7 +215,7 @@ fn report_text(report: &SiteReport) -> String {
     if !report.missing.is_empty() {
         parts.push(("Not configured (optional)", &report.missing));
     }
-    // Last, where people look first when a long text has run past.
+    // Print warnings last, so that they stay visible after long output.
     if !report.warnings.is_empty() {
         parts.push(("Warnings", &report.warnings));
     }
@@ -231,13 +231,13 @@ fn report_text(report: &SiteReport) -> String {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Missing {
-    /// Nothing is sent.
+    /// Fail without uploading.
     Refused,
-    /// The site is sent without them.
+    /// Upload the site without the missing files.
     LeftOut,
 }
 
-/// Reads a site file and the files it names.
+/// Reads a site file and the files it references.
 fn read(path: &Path, dry_run: bool, missing: Missing) -> Result<SiteUpload, Failure> {
     let file = path.display().to_string();
     let text = read_limited(path, limits::SITE_BYTES_MAX)
@@ -297,21 +297,21 @@ fn check_sizes(file: &str, folder: &Path, named: &BTreeMap<String, Written>) -> 
 }
 
 pub(super) struct ReferencedFile {
-    /// Its path, as it is written there.
+    /// The path as written in the site file.
     pub(super) path: String,
-    /// The place of that path in the text, with its quotes.
+    /// Span of the path in the site file, including its quotes.
     pub(super) span: Range<usize>,
     pub(super) is_secret: bool,
 }
 
-/// Where a site file names another file.
+/// Location of a file reference in a site file.
 #[derive(Debug)]
 struct Written {
     line: usize,
     is_secret: bool,
 }
 
-/// The files named in the text of a site that the exchange has accepted.
+/// The files referenced by a site file that the server has already accepted.
 pub(super) fn referenced_files(text: &str) -> Vec<ReferencedFile> {
     let mut found = Vec::new();
     if let Ok(table) = DeTable::parse(text) {
@@ -320,7 +320,7 @@ pub(super) fn referenced_files(text: &str) -> Vec<ReferencedFile> {
     found
 }
 
-/// The files named in a site file.
+/// Parses a site file and returns its file references by path.
 fn named_files(file: &str, text: &str) -> Result<BTreeMap<String, Written>, Failure> {
     let line_at = |offset: usize| text.bytes().take(offset).filter(|byte| *byte == b'\n').count() + 1;
     let table = DeTable::parse(text).map_err(|error| Failure::Site {
@@ -414,7 +414,7 @@ fn change_text(change: &SiteChange) -> String {
     out
 }
 
-/// Joins lines that differ only in a rising number: `+ extension 1001-1020 (20)`.
+/// Collapses lines with consecutive numbers: `+ extension 1001-1020 (20)`.
 fn fold(lines: &[String]) -> Vec<String> {
     let mut out: Vec<String> = Vec::new();
     let mut rest = lines;
@@ -432,8 +432,7 @@ fn fold(lines: &[String]) -> Vec<String> {
     out
 }
 
-/// True when `line` equals `first` with its last number raised by `step`, in the same number of
-/// digits.
+/// Whether `line` equals `first` with its trailing number incremented by `step`, at the same width.
 fn follows(first: &str, line: &str, step: u64) -> bool {
     let stem = first.trim_end_matches(|c: char| c.is_ascii_digit());
     let digits = first.strip_prefix(stem).unwrap_or_default();
@@ -487,7 +486,7 @@ mod tests {
             let problem = Problem { code: TEXTS_LEFT.to_owned(), what: left.to_owned(), place: None, next: None };
             Err(Failure::Answered { exit: Exit::Refused, status: Some(422), problem })
         };
-        // If there are too many sounds for the memory of a node, the number may rise again.
+        // The count may rise again if the prompts do not fit in a node's memory.
         for (last, is_applied) in [(Ok(Value::Null), true), (left("30 of 90"), false), (left("62 of 90"), false)] {
             let mut answers = [left("62 of 90"), left("30 of 90"), last].into_iter();
             let mut told = Vec::new();

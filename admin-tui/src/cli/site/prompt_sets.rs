@@ -1,4 +1,5 @@
-//! Folders of words that a site names for its languages. Their files travel along with the site, and come back with it.
+//! Prompt set directories that a site references for its languages. Their files are uploaded and exported with the
+//! site.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -6,7 +7,7 @@ use std::path::Path;
 use strowger_api::{SITE_LANGUAGES, SITE_WORD_TEXTS, prompt_set_files};
 use toml::de::{DeTable, DeValue};
 
-/// The folders that the text of a site names, each with its line. There are none if the text cannot be read.
+/// The prompt directories that a site references, each with its line number. Empty if the site does not parse.
 pub(crate) fn prompt_dirs(text: &str) -> Vec<(String, usize)> {
     let Ok(table) = DeTable::parse(text) else {
         return Vec::new();
@@ -28,8 +29,8 @@ pub(crate) fn prompt_dirs(text: &str) -> Vec<(String, usize)> {
     folders
 }
 
-/// The files of such a folder, with its name before theirs. The two that it needs are always among them, so that a missing
-/// one is told.
+/// Lists a prompt directory's files as `dir/name`. The two required files are always included, so that a missing one is
+/// reported.
 pub(crate) fn files(site_folder: &Path, folder: &str) -> BTreeSet<String> {
     let files = std::fs::read_dir(site_folder.join(folder));
     let files = files.into_iter().flatten();
@@ -39,7 +40,7 @@ pub(crate) fn files(site_folder: &Path, folder: &str) -> BTreeSet<String> {
     names.map(|name| format!("{folder}/{name}")).collect()
 }
 
-/// Those of the files that the exchange keeps for a site which belong to its folders of words.
+/// Filters a site's stored files to those in its prompt directories.
 pub(crate) fn stored_files<'f>(site: &str, files: &'f [String]) -> Vec<&'f String> {
     let folders = prompt_dirs(site);
     let is_word = |file: &&String| {

@@ -18,7 +18,7 @@ const OBJECT: Shape = Shape {
 pub enum SectionVerb {
     /// List entries with their settings
     List,
-    /// Show the settings of one
+    /// Show one entry's settings
     Show {
         /// Name or number
         name: String,

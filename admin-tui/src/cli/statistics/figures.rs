@@ -1,5 +1,5 @@
-//! `strowger figures`: the figures of queues, agents, teams, clients, tiers and tenants, with the words that say
-//! how each is counted, and the calls behind them.
+//! `strowger stats`: statistics of queues, agents, teams, clients, tiers and tenants, with their definitions and the
+//! underlying calls.
 
 use std::path::{Path, PathBuf};
 
@@ -12,7 +12,7 @@ use crate::error::{Exit, Failure};
 use crate::render::{self, Output, Shape, shape};
 use crate::{limits, text};
 
-/// Selects the subject and the time of figures.
+/// Selects the subject and period of the statistics.
 #[derive(Debug, clap::Args)]
 pub struct StatsArgs {
     /// Statistics for all queues (the default), or one by name or prefix
@@ -76,7 +76,7 @@ pub struct StatsArgs {
     pub file: Option<PathBuf>,
 }
 
-/// Length of intervals.
+/// Interval length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum IntervalArg {
     /// 15 minutes
@@ -89,7 +89,7 @@ pub enum IntervalArg {
     Month,
 }
 
-/// The thing that the figures are about: its kind, and its name if only one is meant.
+/// What the statistics cover: a kind, and optionally a single name.
 #[derive(Clone, Copy)]
 struct Subject<'a> {
     of: &'static str,
@@ -97,7 +97,7 @@ struct Subject<'a> {
 }
 
 impl Subject<'_> {
-    /// True if its figures are about callers who wait, and not about work.
+    /// Whether the statistics describe waiting callers rather than agent work.
     fn has_callers(self) -> bool {
         !matches!(self.of, "agent" | "team")
     }
@@ -120,7 +120,7 @@ impl StatsArgs {
         Subject { of, name }
     }
 
-    /// The query for figures of a time; `None` for those since the cluster was made.
+    /// Query parameters for the period; `None` for totals since the cluster was created.
     fn times(&self, now: jiff::Timestamp) -> Option<[(&'static str, Option<String>); 3]> {
         let by = match self.by {
             None => "whole",
@@ -148,7 +148,7 @@ impl StatsArgs {
     }
 }
 
-/// Shows figures, the calls behind one of them, or writes them into a file.
+/// Prints statistics, lists the calls behind one of them, or exports them.
 pub fn run(session: &Session, asked: &StatsArgs) -> Result<Exit, Failure> {
     if let Some(channel) = &asked.channel {
         return channels(session, asked, channel.as_deref());
@@ -178,7 +178,7 @@ pub fn run(session: &Session, asked: &StatsArgs) -> Result<Exit, Failure> {
         (false, true) => &shape::WORK_INTERVAL,
     };
     session.localise(shape, &mut items);
-    // JSON has them with the other figures.
+    // JSON output already includes the outcomes.
     if asked.outcomes && session.output != Output::Json {
         items = by_outcome(&items, session.output == Output::Table);
         return session.rows(shape, &items);
@@ -241,7 +241,7 @@ fn pauses(one: &Value) -> impl Iterator<Item = Value> {
     })
 }
 
-/// The outcomes of some figures, each in a line; a group stands before those below it.
+/// One row per outcome, each group followed by its children.
 fn by_outcome(items: &[Value], is_table: bool) -> Vec<Value> {
     let mut lines = Vec::new();
     for one in items {
@@ -257,10 +257,10 @@ fn by_outcome(items: &[Value], is_table: bool) -> Vec<Value> {
     lines
 }
 
-/// The outcomes of one line of figures, each with whether it is below the one before.
+/// Flattens a row's outcomes, each with a flag that marks it as a child of the preceding group.
 fn outcomes(one: &Value) -> Vec<(OutcomeCount, bool)> {
     let groups = serde_json::from_value::<Vec<OutcomeCount>>(one["outcomes"].clone());
-    // An older node has none.
+    // An older node sends no outcomes.
     let groups = groups.unwrap_or_default().into_iter();
     let all = groups.flat_map(|mut group| {
         let below = std::mem::take(&mut group.below).into_iter();
@@ -269,7 +269,7 @@ fn outcomes(one: &Value) -> Vec<(OutcomeCount, bool)> {
     all.collect()
 }
 
-/// Figures that say something about queues, but nothing about agents.
+/// Metrics that apply to queues but not to agents.
 const OF_CALLERS: [&str; 9] = [
     "offered",
     "abandoned",
@@ -282,12 +282,12 @@ const OF_CALLERS: [&str; 9] = [
     "wait_max_ms",
 ];
 
-/// Figures of the time of agents. A queue has none, because an agent may serve several at once.
+/// Agent time metrics. Queues have none, because an agent may serve several at once.
 const OF_STAFF: [&str; 3] = ["staffed_ms", "paused_ms", "occupancy_permille"];
 
 const OF_IVR: [&str; 3] = ["ivr_calls", "self_service", "containment_permille"];
 
-/// The figures of one subject below each other, with the words that say how they are counted.
+/// Formats one subject's metrics, one per line, with their definitions.
 fn in_words(one: &Value, has_callers: bool) -> String {
     let has = |field: &str| one[field].as_u64().is_some_and(|count| count > 0);
     let has_staff = !has_callers || has("staffed_ms");
@@ -333,7 +333,7 @@ fn in_words(one: &Value, has_callers: bool) -> String {
     format!("{name}, {time}\n\n{table}")
 }
 
-/// A list of figures, with the formulas of the service levels in it.
+/// Formats a statistics table, followed by the service level formulas it uses.
 fn with_legend(shape: &Shape, items: &[Value], has_callers: bool) -> String {
     let mut text = render::list(Output::Table, shape, items);
     let mut known: Vec<String> = Vec::new();
@@ -353,7 +353,7 @@ fn with_legend(shape: &Shape, items: &[Value], has_callers: bool) -> String {
     text
 }
 
-/// Lists the calls that a figure counts, perhaps only those with an outcome.
+/// Lists the calls counted in a metric, optionally filtered by outcome.
 fn calls(
     session: &Session,
     subject: Subject<'_>,
@@ -376,7 +376,7 @@ fn calls(
             ));
         }
     }
-    // All intervals are the same one here: it begins where the figures begin.
+    // All rows share one interval here, so any of them gives the period.
     let time = |field: &str| items.iter().find_map(|one| one[field].as_str());
     let (Some(from), Some(to)) = (time("from_at"), time("to_at")) else {
         return session.rows(&shape::CDR, &[]);

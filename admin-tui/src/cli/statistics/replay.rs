@@ -1,4 +1,4 @@
-//! `strowger replay`: the floor at a past instant.
+//! `strowger replay`: queue and agent states at a point in time.
 
 use serde_json::{Value, json};
 use strowger_api::{Replay, ReplayContact, ops};

@@ -14,7 +14,7 @@ pub enum ReportVerb {
     Html(HtmlArgs),
     /// Run a saved SQL report
     Run {
-        /// Its name
+        /// Report name
         name: String,
         /// today (default), yesterday, last-week, this-month, 7d, 2026-11-22, 2026-11, or a range A..B
         #[arg(long)]

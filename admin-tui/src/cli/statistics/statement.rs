@@ -1,5 +1,4 @@
-//! `strowger statement …`: the monthly statement of a client company, the calls behind its figures, and files
-//! of it.
+//! `strowger statement …`: a client's monthly statement, its underlying calls, and exports.
 
 use std::path::{Path, PathBuf};
 
@@ -13,7 +12,7 @@ use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 use crate::{limits, text};
 
-/// Verbs of monthly statements.
+/// Statement subcommands.
 #[derive(Debug, Subcommand)]
 pub enum StatementVerb {
     /// Show a month's call volume, service level, outcomes and charges
@@ -22,7 +21,7 @@ pub enum StatementVerb {
     Export(ExportArgs),
 }
 
-/// Selects a statement, or the calls behind one of its figures.
+/// Selects a statement, or the calls behind one of its metrics.
 #[derive(Debug, clap::Args)]
 pub struct ShowArgs {
     /// Client name
@@ -38,7 +37,7 @@ pub struct ShowArgs {
     pub outcome: Option<String>,
 }
 
-/// Selects a statement for a file.
+/// Arguments of `statement export`.
 #[derive(Debug, clap::Args)]
 pub struct ExportArgs {
     /// Client name
@@ -79,7 +78,7 @@ fn show(session: &Session, asked: &ShowArgs) -> Result<Exit, Failure> {
     session.print(&in_words(&statement, |time| text::local(time, &zone)))
 }
 
-/// Lists the calls that a figure counts, or those with an outcome.
+/// Lists the calls counted in a metric, or those with an outcome.
 fn calls(session: &Session, asked: &ShowArgs) -> Result<Exit, Failure> {
     let figure = asked.calls.clone();
     let selection = CdrFilterArgs {
@@ -109,7 +108,7 @@ fn format_of(file: &Path) -> Result<&'static str, Failure> {
     format.ok_or_else(|| Failure::usage(format!("unsupported file type {}", file.display()), "use .html or .xlsx"))
 }
 
-/// The number of a figure as people read it.
+/// Formats a metric's value according to its unit.
 fn told(figure: &StatementFigure) -> String {
     match (figure.value, figure.unit.as_str()) {
         (None, _) => "-".to_owned(),
@@ -119,7 +118,7 @@ fn told(figure: &StatementFigure) -> String {
     }
 }
 
-/// All numbers as lines of one table, for other programs.
+/// All values as rows of a single table, for CSV output.
 fn lines(statement: &Statement) -> Vec<Value> {
     let figures = statement.figures.iter().chain(&statement.outcomes);
     let figures = figures.map(|line| {
@@ -142,7 +141,7 @@ fn quantity(line: &StatementCharge) -> Value {
     line.hours.as_deref().map_or(Value::from(line.units), Value::from)
 }
 
-/// The statement for people, with times as `clock` shows them.
+/// Formats the statement for the terminal.
 fn in_words(statement: &Statement, clock: impl Fn(&str) -> String) -> String {
     let mut text = heading(statement, clock);
     let figures = statement.figures.iter().chain(&statement.outcomes);
@@ -173,7 +172,7 @@ fn in_words(statement: &Statement, clock: impl Fn(&str) -> String) -> String {
     text
 }
 
-/// The company, the month, and when the numbers were made.
+/// The client, the month, and when the statement was generated.
 fn heading(statement: &Statement, clock: impl Fn(&str) -> String) -> String {
     let mut text = format!("{}, {}", text::sanitise(&statement.title), statement.month);
     if !statement.is_over {
@@ -193,7 +192,7 @@ fn heading(statement: &Statement, clock: impl Fn(&str) -> String) -> String {
     text
 }
 
-/// Some charges with their total, and that for each contact; empty without charges.
+/// Formats charges with their total and per-contact amount; empty if there are none.
 fn money(
     statement: &Statement,
     title: &str,

@@ -40,7 +40,7 @@ pub enum CanaryVerb {
 /// The options of `calls`.
 #[derive(Debug, clap::Args)]
 pub struct CallsArgs {
-    /// Its name
+    /// Target or canary name
     name: String,
     /// Start of the period: a date, a time or an age such as 2h
     #[arg(long, value_name = "TIME")]

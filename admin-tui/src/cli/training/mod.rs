@@ -7,7 +7,7 @@ use super::Session;
 use crate::error::{Exit, Failure};
 use crate::render::shape;
 
-/// Verbs of training calls.
+/// Training call subcommands.
 #[derive(Debug, Subcommand)]
 pub enum TrainingVerb {
     /// Ring a trainee with a scripted caller

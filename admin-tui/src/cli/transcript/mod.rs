@@ -11,7 +11,7 @@ use crate::limits;
 use crate::render::{Output, shape};
 use crate::text::sanitise;
 
-/// Verbs of transcripts.
+/// Transcript subcommands.
 #[derive(Debug, Subcommand)]
 pub enum TranscriptVerb {
     /// Show a transcript by speaker

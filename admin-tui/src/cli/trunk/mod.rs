@@ -7,7 +7,7 @@ use super::Session;
 use super::site::edit::{self, ObjectVerb};
 use crate::error::{Exit, Failure};
 
-/// Verbs of trunks.
+/// Trunk subcommands.
 #[derive(Debug, Subcommand)]
 pub enum TrunkVerb {
     /// Show recent REGISTER and OPTIONS messages from all nodes

@@ -1,4 +1,4 @@
-//! `strowger mailbox …`: mailboxes and their messages.
+//! `strowger voicemail …`: mailboxes and their messages.
 
 use std::path::PathBuf;
 
@@ -9,7 +9,7 @@ use super::Session;
 use super::recording::download_audio;
 use crate::error::{Exit, Failure};
 
-/// Verbs of mailboxes.
+/// Voicemail subcommands.
 #[derive(Debug, Subcommand)]
 pub enum MailboxVerb {
     /// Play a message on a phone; press 4 to rewind or 6 to skip ten seconds

@@ -1,4 +1,4 @@
-//! Acts on an agent: pause, sign-in, messages, and the agent's call.
+//! Agent actions: state changes, sign-in, messages, and the agent's current call.
 
 use strowger_api::Action;
 

@@ -22,7 +22,7 @@ use crate::console::words::english;
 use crate::error::{Exit, Failure};
 use crate::text;
 
-/// The error code of the command rate limit.
+/// The error code for a rate-limited command.
 const BUSY: &str = "SW0610";
 
 /// The marks of the current list.
@@ -30,7 +30,7 @@ const BUSY: &str = "SW0610";
 pub struct Marks {
     /// The marked rows, including those that the filter hides.
     pub rows: BTreeSet<Target>,
-    /// The reversal of the last action, if that was a bulk action.
+    /// Undoes the last action, if it was a bulk action.
     pub undo: Option<Box<BulkRun>>,
 }
 
@@ -70,13 +70,14 @@ pub enum Phase {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct BulkRun {
-    /// Its translated name.
+    /// Translated title.
     pub title: String,
     pub steps: Vec<Step>,
     pub phase: Phase,
     /// The first row shown.
     pub scroll: usize,
-    /// The site version of its preview or last edit. Each edit and the undo require it, so they overwrite no other change.
+    /// The site version at the preview or the last edit. Each edit and the undo require it, so that they cannot
+    /// overwrite a concurrent change.
     base: Option<u64>,
 }
 
@@ -179,7 +180,7 @@ impl App {
                     prompt.then = PromptPurpose::Bulk(verb);
                     return Plan::Ask(prompt);
                 }
-                // The list does not tell which phones had DND on before.
+                // No undo, because the list does not show which phones had DND on before.
                 (Plan::Now(action), _) if target.kind == TargetKind::Phone => {
                     Plan::Now(UserAction { back: None, ..action })
                 }
@@ -245,7 +246,7 @@ impl App {
         Vec::new()
     }
 
-    /// Notes the site version that a step has produced.
+    /// Records the site version that a step produced.
     pub(in crate::console) fn on_site_version(&mut self, version: u64) -> Vec<Effect> {
         if let Mode::Bulk(run) = &mut self.mode {
             run.base = Some(version);
@@ -339,7 +340,7 @@ impl App {
         self.refuse(english("no change needed"))
     }
 
-    /// True if the row is in the verb's target state already. Undoing a no-op would change that state.
+    /// Whether the row is already in the verb's target state. Undoing such a no-op would change that state.
     fn is_redundant(&self, verb: Verb, target: &Target) -> bool {
         if matches!(verb, Verb::Halt | Verb::Resume | Verb::TakeOut | Verb::PutBack) {
             return key_priority(&self.model, verb, target).is_none();

@@ -1,4 +1,4 @@
-//! Why somebody who gave up cannot be called, or not be called back: said before anything is tried.
+//! Preflight checks for dialling or calling back an abandoned caller.
 
 use super::Plan;
 use crate::console::app::App;
@@ -6,7 +6,7 @@ use crate::console::model::Topic;
 use crate::console::words::english;
 
 impl App {
-    /// Why a caller cannot be put among the callbacks; `None` if that is possible.
+    /// Returns a refusal if no callback can be scheduled for the caller.
     pub(super) fn check_callback(&self, caller: &str, who: &str) -> Option<Plan> {
         let known = self.model.unreached.iter().find(|one| one.id == caller)?;
         let text = match (known.no_callback.as_deref()?, &known.dial) {
@@ -19,7 +19,7 @@ impl App {
     }
 
     pub(super) fn plan_no_route(&self, who: &str, is_customer: bool) -> Plan {
-        // Somebody who leads some queues only is not told which trunks there are.
+        // A supervisor scoped to some queues cannot list trunks.
         let knows_trunks = self.model.books.is_loaded(Topic::Trunks) && !self.is_rejected(Topic::Trunks);
         let text = if is_customer {
             english("{who} has no phone number")

@@ -1,4 +1,5 @@
-//! Configuration from the console: opening and saving forms, inviting agents, and lending them to a queue.
+//! Configuration from the console: opening and saving forms, inviting agents, and temporarily assigning them to a
+//! queue.
 
 use std::time::Instant;
 
@@ -28,7 +29,7 @@ const HISTORY: &str = "@history";
 const LEADS: &str = "@leads";
 const CUSTOMERS: &str = "@customers";
 
-/// What a configuration question asks for.
+/// What a configuration prompt asks for.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Choice {
     /// The section to browse.
@@ -37,7 +38,7 @@ pub enum Choice {
     NewIn,
     /// An object of this section to edit; an empty answer creates one.
     Object(String),
-    /// The agent to lend to this queue.
+    /// The agent to assign temporarily to this queue.
     Loan(String),
     /// Confirmation of this agent's invitation.
     Invite(String),
@@ -162,7 +163,7 @@ impl App {
         Plan::Form(Job::Open(section.to_owned(), name))
     }
 
-    /// False if the user is known not to be permitted to edit a section, or to add to it.
+    /// Whether the user may edit a section or add to it, as far as is known.
     pub(in crate::console) fn may_configure(&self, section: &str, is_new: bool) -> bool {
         let Some(all) = &self.site_sections else {
             // Until the node has listed the sections, the role decides.

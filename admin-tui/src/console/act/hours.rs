@@ -35,7 +35,7 @@ impl App {
             self.translations().format(text, &[("hours", &hours.name), ("time", &self.model.local_time(change))]);
         let action = Action::HoursOverride { hours: hours.name.clone(), open: Some(open), for_s: Some(for_s) };
         let action = deed(what, action, Some(follow_site(hours.name.clone())));
-        // After closing time, whoever asks for night mode hardly means to open.
+        // After hours, a user who toggles night mode probably does not mean to open, so confirm.
         Plan::confirm_if(open, action)
     }
 }

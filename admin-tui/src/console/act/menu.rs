@@ -32,7 +32,7 @@ pub enum MenuCommand {
 type MenuItem = (PromptChoice, MenuCommand);
 
 impl App {
-    /// True if the user may do this with a row of this kind.
+    /// Whether the user is permitted this action on a row of this kind.
     pub(in crate::console) fn permits(&self, act: ConsoleKeyAction, kind: Option<TargetKind>) -> bool {
         let operation = match (act, kind) {
             (ConsoleKeyAction::Show(view), _) => return self.permits_view(view),
@@ -45,7 +45,7 @@ impl App {
             (ConsoleKeyAction::Import, _) if self.shows_leads() || kind == Some(TargetKind::Campaign) => {
                 Some(ops::list_import::OPERATION)
             }
-            // In the DNC list, for example, it would seem to import that list.
+            // On other lists, such as the DNC list, the key would appear to import into that list.
             (ConsoleKeyAction::Import, _) if self.listing().is_some_and(|one| one.entry.title != "Customer list") => {
                 None
             }

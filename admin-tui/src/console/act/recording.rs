@@ -1,4 +1,4 @@
-//! Marks that supervisors leave on recordings, and links to these.
+//! Recording scores, reviews and links.
 
 use crossterm::event::KeyCode;
 use serde_json::json;
@@ -13,7 +13,7 @@ use crate::console::words::english;
 use crate::error::Failure;
 
 impl App {
-    /// Asks for the mark on the recording of a call that is over.
+    /// Prompts for a score for a finished call's recording.
     pub(super) fn plan_rating_prompt(&self, call: &Target) -> Plan {
         let with = self.formatter("call", call);
         let text = with("score {call}: 1 to 5, then a comment");
@@ -28,8 +28,7 @@ impl App {
         Plan::Now(UserAction::new(&with("add {call} to the review list"), order, None))
     }
 
-    /// The exchange has made a link, or says why not. It gets to the clipboard in any case: the user may be busy
-    /// with something else by now.
+    /// Handles the result of creating a link. It is always copied to the clipboard, since the user may have moved on.
     pub(in crate::console) fn on_link_created(&mut self, made: Result<String, Failure>) -> Vec<Effect> {
         match made {
             Ok(link) => {
@@ -60,7 +59,7 @@ impl App {
         Vec::new()
     }
 
-    /// Plans to leave the mark with which an answer begins, and the sentence behind it.
+    /// Plans a rating from an answer that consists of a score and an optional comment.
     pub(super) fn plan_rating(&self, call: &str, answer: &str) -> Plan {
         let words = self.translations();
         let mut letters = answer.trim().chars();

@@ -21,7 +21,7 @@ use crate::console::views::target_name;
 use crate::error::Failure;
 use crate::{limits, text};
 
-/// Columns of each value in a confirmation.
+/// Maximum width of each value in a confirmation.
 const VALUE_WIDTH_MAX: usize = 60;
 
 impl App {
@@ -145,7 +145,7 @@ impl App {
         self.open_page(Target::new(TargetKind::Document, title));
     }
 
-    /// Starts an action. A read asks only if an input is required.
+    /// Starts an action. A read prompts only if an input is required.
     pub(in crate::console) fn invoke(&mut self, invocation: Invocation) -> Vec<Effect> {
         let entry = invocation.entry;
         let asks_all = entry.is_mutating() || (entry.table.is_none() && invocation.subject.is_none());

@@ -1,4 +1,4 @@
-//! Acts on cases, on campaigns and their tasks, and on the customers for whom they are.
+//! Actions on cases, campaigns, tasks and their customers.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use crate::console::views::{agent_label, owner_label, target_name};
 use crate::console::words::english;
 use crate::text;
 
-/// The deed that changes a case.
+/// Builds an action that edits a case.
 fn change(what: &str, id: &str, wish: Value, back: Option<Value>) -> UserAction {
     let back = back.map(|wish| WriteRequest::send(ops::case_edit(id), wish));
     UserAction::new(what, WriteRequest::send(ops::case_edit(id), wish), back)
@@ -61,21 +61,21 @@ impl App {
         }
     }
 
-    /// Asks until when a case is to be closed.
+    /// Prompts for a case's new due date.
     fn plan_to_close_until(&self, id: &str, who: &str) -> Plan {
         let text = self.translations().format("new due date for {case}, e.g. 3 days or 2026-11-27", &[("case", who)]);
         let then = PromptPurpose::Serve(CustomerAction::Date(id.to_owned()));
         Plan::Ask(InputPrompt::free_text(text, then))
     }
 
-    /// Asks when the call of a task, or the one that was promised for a case, is to be made.
+    /// Prompts for a new time for a task's call or a case's callback.
     pub(super) fn plan_reschedule(&self, target: &Target, then: CustomerAction) -> Plan {
         let with = self.formatter("who", target);
         let text = with("when to call {who}? E.g. now or 2026-11-27 10:00");
         Plan::Ask(InputPrompt::free_text(text, PromptPurpose::Serve(then)))
     }
 
-    /// Asks for the step to which a case goes on; the one that follows is the first to choose.
+    /// Prompts for a case's next step, listing the following step first.
     fn plan_to_advance(&self, case: &Case, who: &str) -> Plan {
         let words = self.translations();
         let with = |text: &str| words.format(text, &[("case", who)]);
@@ -90,7 +90,7 @@ impl App {
         if after.is_empty() {
             return Plan::No(with("{case} has no next step: press x to close it"));
         }
-        // The present step is the last of those before.
+        // Omit the current step, which is the last of `before`.
         let before = before.split_last().map_or(&[][..], |(_, before)| before);
         let steps = after.iter().chain(before);
         let items = steps.map(|step| item(&step.title, &step.title)).collect();
@@ -117,10 +117,10 @@ impl App {
         agents.chain(others).collect()
     }
 
-    /// Asks for the campaign on whose list a customer comes, or that of a case.
+    /// Prompts for the campaign to add a customer, or a case's customer, to.
     pub(super) fn plan_add_to_campaign(&self, target: &Target) -> Plan {
         let (words, books) = (self.translations(), &self.model.books);
-        // The kind of a case may have a campaign of its own.
+        // A case type may have its own campaign, so the types must be loaded.
         let is_known = target.kind != TargetKind::Case || books.is_loaded(Topic::CaseKinds);
         if !is_known || !books.is_loaded(Topic::Campaigns) {
             return self.plan_to_know(target);
@@ -192,7 +192,7 @@ impl App {
                 change(&what, id, json!({"call_back": answer}), back)
             }
             CustomerAction::Date(_) => {
-                // A date that has passed cannot be set again.
+                // A past date cannot be restored.
                 let due = before.and_then(|case| case.due_at.as_ref());
                 let back = due.filter(is_ahead).map(|due| json!({"due": due}));
                 let what = with("set due date of {case} to {to}", answer);
@@ -217,7 +217,7 @@ impl App {
         Plan::Now(deed)
     }
 
-    /// Plans another time for the call of a task.
+    /// Reschedules a task's call.
     fn call_task_at(&self, id: &str, answer: &str) -> Plan {
         if answer.is_empty() {
             return self.refuse(english("no text entered"));
@@ -226,7 +226,7 @@ impl App {
         let values = [("who", who.as_str()), ("to", answer)];
         let what = self.translations().format("schedule call to {who}: {to}", &values);
         let edit = |due: &str| WriteRequest::send(ops::task_edit(id), json!({"due": due}));
-        // A time that has passed cannot be set again.
+        // A past time cannot be restored.
         let before = self.model.find_task(id).map(|task| &task.due_at);
         let back = before.filter(|due| self.model.is_future(due));
         Plan::Now(UserAction::new(&what, edit(answer), back.map(|due| edit(due))))
@@ -241,9 +241,9 @@ impl App {
         let mut kinds = self.model.case_kinds.iter();
         let kind = kinds.find(|kind| case.is_some_and(|case| case.kind == kind.name));
         if kind.is_some_and(|kind| kind.campaign.as_deref() == Some(campaign)) {
-            // The case then names each call, and the customer is not called any more once it is closed.
+            // Going through the case links each call to it, and stops the calls once it is closed.
             let wish = json!({"call_back": "now"});
-            // Another time may have been promised before.
+            // The undo restores any callback time promised earlier.
             let before = case.and_then(|case| case.call_back_at.as_deref());
             let before = before.filter(|time| self.model.is_future(time));
             let back = json!({"call_back": before.unwrap_or_default()});
@@ -252,7 +252,7 @@ impl App {
         let wish = match case {
             None => json!({"campaign": campaign, "customer": target.id}),
             Some(case) => {
-                // Somebody who is no customer has a number only.
+                // A case without a customer has only a number.
                 let number = case.call_back_to.as_ref();
                 let number = number.filter(|_| case.customer.is_none());
                 let why = text::non_empty(&case.subject).unwrap_or(&case.title);

@@ -14,7 +14,7 @@ use crate::console::views::target_name;
 use crate::console::words::english;
 use crate::text;
 
-/// A request holds 200 edits, and a move needs up to two per agent.
+/// A request holds at most 200 edits, and a move needs up to two per agent.
 const AGENTS_PER_REQUEST: usize = 100;
 
 /// A change of membership.
@@ -133,7 +133,7 @@ impl App {
     }
 }
 
-/// The edits of a move, each with its inverse. Loans are unaffected.
+/// The edits of a move, each with its inverse. Temporary assignments are unaffected.
 fn edits(agent: &Agent, kind: Move, name: &str) -> Vec<(SiteEdit, SiteEdit)> {
     let edit = |op, key: &str, value: Value| SiteEdit {
         op,

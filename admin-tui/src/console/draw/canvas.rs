@@ -1,4 +1,4 @@
-//! The surface on which the screen is drawn: text, styles, and places that can be clicked.
+//! The drawing surface: text, styles and clickable areas.
 
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
@@ -12,22 +12,22 @@ use crate::text;
 pub struct Canvas<'b> {
     buf: &'b mut Buffer,
     pub theme: Theme,
-    /// Places that can be clicked, the topmost last.
+    /// Clickable areas, topmost last.
     pub spots: Vec<HitArea>,
 }
 
-/// A line of an area.
+/// Row `y` of an area.
 pub fn line(area: Rect, y: u16) -> Rect {
     Rect { y: area.y.saturating_add(y), height: 1, ..area }.intersection(area)
 }
 
-/// An area without its first lines.
+/// The area below its first `lines` rows.
 pub fn below(area: Rect, lines: u16) -> Rect {
     let lines = lines.min(area.height);
     Rect { y: area.y + lines, height: area.height - lines, ..area }
 }
 
-/// The `width` columns of an area from `x` on.
+/// The `width` columns of an area, starting at `x`.
 pub fn strip(area: Rect, x: u16, width: u16) -> Rect {
     Rect { x: area.x + x, width, ..area }
 }
@@ -37,7 +37,7 @@ impl<'b> Canvas<'b> {
         Self { buf, theme, spots: Vec::new() }
     }
 
-    /// True if the screen has so many columns.
+    /// Whether the screen has at least this many columns.
     pub fn is_wide(&self, columns: u16) -> bool {
         self.buf.area.width >= columns
     }
@@ -54,7 +54,7 @@ impl<'b> Canvas<'b> {
         after - area.x
     }
 
-    /// The same for text that can be clicked.
+    /// Like `put`, for clickable text.
     pub fn put_clickable(
         &mut self,
         area: Rect,

@@ -11,7 +11,7 @@ use crate::text;
 
 /// Samples of a trend, one per minute.
 const MINUTES: u16 = 30;
-/// Columns of the vertical axis, and between charts.
+/// Width of the vertical axis, which also separates charts.
 const AXIS: u16 = 6;
 /// A cell filled by 0 to 8 eighths.
 const BLOCKS: [&str; 9] = [" ", "▁", "▂", "▃", "▄", "▅", "▆", "▇", "█"];
@@ -65,7 +65,7 @@ fn trends(look: &ViewContext<'_>, queue: &BoardQueue) -> [Trend; 3] {
         tone,
         goal: 0,
     };
-    // The samples may not have this minute's callers yet.
+    // The samples may not include the current minute yet.
     let most = peak(&samples.waiting).max(queue.waiting);
     let waiting = words.format("now {now}, peak {peak}", &[("now", queue.waiting), ("peak", most)]);
     let mut ready = words.format("now {now}", &[("now", queue.free)]);

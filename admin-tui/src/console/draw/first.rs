@@ -1,6 +1,5 @@
-//! The first screen: what needs somebody, queues with the worst first, the next callers and why they wait. A
-//! wide or high terminal has room for agents who need a look, calls that look stuck, the last half hour and the
-//! exchange.
+//! The dashboard: alarms, queues (worst first), and the next callers with their wait reasons. A wide or tall terminal
+//! also shows agents that need attention, stuck calls, the last half hour and cluster status.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -18,9 +17,9 @@ use crate::console::view::{Pane, View};
 use crate::console::views::ViewContext;
 use crate::text;
 
-/// From this width on there are two columns.
+/// Minimum width for the two-column layout.
 const WIDE: u16 = 110;
-/// Lines that full-width charts need, with their headings and axis.
+/// Minimum height of full-width charts, including headings and axis.
 const CHART_HEIGHT_MIN: u16 = 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,18 +29,18 @@ enum Section {
     Exchange,
 }
 
-/// A section with the lines that it needs at least, and those of which it has a use.
+/// A section with its minimum and maximum useful height.
 #[derive(Clone, Copy, Debug)]
 struct Wish {
     section: Section,
     least: u16,
     most: u16,
-    /// It gets its lines before the others get any.
+    /// Core sections get their lines before any others.
     is_core: bool,
 }
 
-/// Shares lines among sections, in their order: first what those at the core need, then one line after the other
-/// to those at the core, and the rest to the others as far as it reaches.
+/// Allocates lines to sections in order: the minimum to core sections, then round-robin up to their maximum, then the
+/// same for the other sections while lines remain.
 fn share(height: u16, wishes: &[Wish]) -> Vec<u16> {
     let mut left = height;
     let mut shares: Vec<u16> = Vec::new();
@@ -61,7 +60,7 @@ fn share(height: u16, wishes: &[Wish]) -> Vec<u16> {
     shares
 }
 
-/// Gives lines one after the other to the sections that have some, as long as they have a use for more.
+/// Distributes the remaining lines round-robin to visible sections, up to their maximum.
 fn spread(left: &mut u16, wishes: &[Wish], shares: &mut [u16]) {
     loop {
         let before = *left;
@@ -77,7 +76,7 @@ fn spread(left: &mut u16, wishes: &[Wish], shares: &mut [u16]) {
     }
 }
 
-/// Draws the first screen. Returns the lists that have room.
+/// Draws the dashboard, and returns the panes that fit.
 pub fn draw(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) -> Vec<Pane> {
     let is_wide = area.width >= WIDE;
     let wish = |section: Section, is_core: bool| {
@@ -91,7 +90,7 @@ pub fn draw(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) -> Vec
             }
             Section::List(part) => {
                 let grid = app.grid(part, now);
-                // The last line says how many rows were not sent.
+                // The last line shows how many rows the server omitted.
                 let rows = grid.rows.len().max(1) + usize::from(grid.unsent > 0);
                 let rows = u16::try_from(rows).unwrap_or(u16::MAX);
                 let above = 1 + u16::from(has_heads(part, is_wide));
@@ -141,7 +140,7 @@ fn columns(
     parts
 }
 
-/// Draws sections below each other.
+/// Draws sections stacked vertically.
 fn column(canvas: &mut Canvas<'_>, area: Rect, app: &App, wishes: &[Wish], now: Instant) -> Vec<Pane> {
     let mut parts = Vec::new();
     let mut y = area.y;
@@ -166,7 +165,7 @@ fn column(canvas: &mut Canvas<'_>, area: Rect, app: &App, wishes: &[Wish], now: 
                     rows(canvas, inner, app, (part, &grid));
                 }
             }
-            // Each of these ends its column, and takes what is left of it.
+            // These come last in their column, and take the remaining space.
             Section::Trend => trend(canvas, below(area, own.y - area.y), &app.view_context(now)),
             Section::Exchange => exchange(canvas, below(area, own.y - area.y), &app.view_context(now)),
         }
@@ -199,24 +198,22 @@ pub(super) fn rule(canvas: &mut Canvas<'_>, area: Rect, title: &str, is_focused:
     canvas.put(area, (2, 0), &format!(" {title} "), style);
 }
 
-/// True for a list with names above its columns. On a narrow screen, those of people explain themselves, and each line
-/// shows one more.
+/// Whether a pane has column headings. On a narrow screen only queues do: the other lists are self-explanatory, and
+/// gain a row.
 fn has_heads(part: Pane, is_wide: bool) -> bool {
     is_wide || part == Pane::Queues
 }
 
-/// Lines for the words of a problem; the rest is cut.
+/// Maximum lines of an alarm's text; the rest is truncated.
 const PROBLEM_LINES: usize = 2;
 
-/// A problem as it would stand on the screen.
+/// An alarm laid out for the screen.
 struct Problem {
-    /// The bullet.
     begin: String,
-    /// The fault, in lines.
+    /// Wrapped to the available width.
     what: Vec<String>,
-    /// The next step.
     next: String,
-    /// The next step stands behind the last of these lines.
+    /// Whether the remedy fits on the description's last line.
     is_beside: bool,
 }
 
@@ -226,7 +223,7 @@ impl Problem {
     }
 }
 
-/// The problem in a row of their list, on a screen of this width.
+/// Lays out an alarm row for this width.
 fn problem(row: &Row, width: u16) -> Problem {
     let begin = if row.is_urgent { " ! " } else { " • " }.to_owned();
     let text = |place: usize| row.cells.get(place).map_or("", |cell| cell.text.as_str());
@@ -242,7 +239,7 @@ fn problem(row: &Row, width: u16) -> Problem {
     Problem { begin, what, next, is_beside }
 }
 
-/// Problems, each with what to do: beside it, or on a line of its own if there is one to spare.
+/// Draws alarms, each with its remedy: inline, or on its own line if there is room.
 fn problems(canvas: &mut Canvas<'_>, area: Rect, app: &App, grid: &Grid) {
     let theme = canvas.theme;
     if grid.rows.is_empty() {
@@ -265,7 +262,7 @@ fn problems(canvas: &mut Canvas<'_>, area: Rect, app: &App, grid: &Grid) {
         let x = canvas.put(area, (0, y), &one.begin, tone);
         let mut end = x;
         for (line, text) in one.what.iter().enumerate().take(extra + 1) {
-            // Without a line for the rest, the text is cut at the edge.
+            // With no line left for the rest, truncate at the edge.
             let is_last = line == extra && line + 1 < one.what.len();
             let rest = one.what[line..].join(" ");
             let text = if is_last { &rest } else { text };
@@ -296,7 +293,8 @@ fn problems(canvas: &mut Canvas<'_>, area: Rect, app: &App, grid: &Grid) {
     }
 }
 
-/// The line that stands there when nothing is wrong yet. A short wait is no problem, and not well either.
+/// The text shown when there are no alarms. A short wait with no agent available is not an alarm, but not healthy
+/// either.
 fn calm(app: &App) -> (String, Tone) {
     let (words, queues) = (app.translations(), &app.model.board.queues);
     let starved = queues.iter().filter(|one| one.free == 0);
@@ -308,7 +306,7 @@ fn calm(app: &App) -> (String, Tone) {
     (text, Tone::Warn)
 }
 
-/// Nodes and trunks in a line each.
+/// One line for nodes and one for trunks.
 fn exchange(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) {
     let (model, theme) = (look.model, canvas.theme);
     rule(canvas, area, look.translate("cluster"), false);

@@ -9,7 +9,7 @@ use crate::text;
 
 const NODE_WIDTH: u16 = 9;
 const NAME_WIDTH: usize = 11;
-/// The readings of the left and the right column.
+/// Width of the reading in the left and right columns.
 const READING_WIDTHS: [usize; 2] = [16, 10];
 const BAR_WIDTH_MIN: usize = 8;
 
@@ -23,7 +23,7 @@ pub fn node_gauges(canvas: &mut Canvas<'_>, area: Rect, look: &ViewContext<'_>) 
     let texts = usize::from(NODE_WIDTH) + 2 * NAME_WIDTH + READING_WIDTHS.iter().sum::<usize>();
     let (columns, width) = match usize::from(area.width).checked_sub(texts) {
         Some(spare) if spare / 2 >= BAR_WIDTH_MIN => (2, spare / 2),
-        // Too few lines for one column: more readings are worth more than bars.
+        // With too few lines for one column, drop the bars to show more readings.
         Some(_) if lines < 3 => (2, 0),
         _ => (1, usize::from(area.width.saturating_sub(NODE_WIDTH)).saturating_sub(NAME_WIDTH + READING_WIDTHS[0])),
     };

@@ -15,7 +15,7 @@ use crate::text;
 
 /// The width at which no key's description is cut off.
 const COLUMN_WIDTH: u16 = 58;
-/// Columns of a key's name.
+/// Width of a key name.
 const KEY_WIDTH: usize = 10;
 
 enum Entry {

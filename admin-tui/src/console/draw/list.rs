@@ -19,16 +19,16 @@ use crate::text;
 /// Columns before the first cell: the cursor, the urgency flag and the mark.
 const GUTTER: u16 = 3;
 
-/// Columns of a field's name in details.
+/// Width of a field name in details.
 const FIELD_WIDTH: usize = 16;
 
 /// The narrowest terminal with a detail pane.
 const PANE_FROM: u16 = 150;
 
-/// Columns of the detail pane, with its border.
+/// Width of the detail pane, including its border.
 const PANE_WIDTH: u16 = 58;
 
-/// The list of the present view.
+/// Draws the current view's list.
 pub fn view(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     if app.view.topic() == Topic::Past {
         return super::past::view(canvas, area, app, now);
@@ -87,7 +87,7 @@ pub fn rows(canvas: &mut Canvas<'_>, area: Rect, app: &App, (part, grid): (Pane,
         return;
     }
     let mut height = usize::from(area.height.saturating_sub(top));
-    // The last line says how many rows do not fit, unless it is the only one.
+    // Reserve the last line for the overflow count, unless it is the only line.
     let has_more = grid.has_more || grid.unsent > 0;
     if (grid.rows.len() > height || has_more) && height > 1 {
         height -= 1;
@@ -137,7 +137,7 @@ pub fn rows(canvas: &mut Canvas<'_>, area: Rect, app: &App, (part, grid): (Pane,
     }
 }
 
-/// Says why a list has no rows.
+/// Explains why a list is empty.
 fn empty(canvas: &mut Canvas<'_>, area: Rect, app: &App, grid: &Grid, top: u16) {
     let is_pending = |topic| app.model.books.is_query_pending(topic);
     let why = match (grid.total, app.view) {
@@ -182,7 +182,7 @@ fn align(align: Align, text: &str, width: usize) -> String {
     }
 }
 
-/// The lines of the thing that is open.
+/// Draws the open detail page.
 pub fn detail(canvas: &mut Canvas<'_>, area: Rect, app: &App, (lines, place): (&[Line], usize)) {
     let theme = canvas.theme;
     let mut height = usize::from(area.height);
@@ -193,7 +193,7 @@ pub fn detail(canvas: &mut Canvas<'_>, area: Rect, app: &App, (lines, place): (&
     for (index, one) in lines.iter().enumerate().skip(first).take(height) {
         let y = u16::try_from(index - first).unwrap_or(u16::MAX);
         detail_line(canvas, area, y, one);
-        // Lines that can be opened have a mark.
+        // Mark the lines that can be opened.
         if one.target.is_some() {
             canvas.put(area, (0, y), "›", theme.key());
         }

@@ -1,10 +1,10 @@
-//! Puts the console on the screen. Drawing reads and changes nothing.
+//! Renders the console. Drawing performs no I/O and changes no state.
 //!
 //! ```text
-//! title: problems, nodes, clock
-//! the figures that matter always
-//! the first screen; or tabs, and below them a list, a thing that is open or the help
-//! status line: what was done last, and what went wrong
+//! title: alarms, nodes, clock
+//! key metrics
+//! the dashboard; or tabs above a list, a detail page or the help
+//! status line: last action and errors
 //! key bar
 //! ```
 
@@ -46,10 +46,10 @@ use super::words::english;
 use crate::limits;
 use crate::text;
 
-/// Lines above and below a list: title, figures, tabs, headings, status, keys.
+/// Lines above and below a list: title, metrics, tabs, headings, status, keys.
 const FRAME_LINES: u16 = 6;
 
-/// Draws the whole screen. Returns what was drawn where.
+/// Draws the whole screen, and returns its layout.
 pub fn draw(frame: &mut Frame<'_>, app: &App, theme: Theme, now: Instant) -> LastFrame {
     let area = frame.area();
     let mut canvas = Canvas::new(frame.buffer_mut(), theme);
@@ -95,13 +95,13 @@ pub fn draw(frame: &mut Frame<'_>, app: &App, theme: Theme, now: Instant) -> Las
     drawn
 }
 
-/// The alarm that this node reaches no majority of the nodes.
+/// Alarm code for loss of quorum.
 const NO_MAJORITY: &str = "SW0605";
 
-/// From this width on the top line has room for a sentence.
+/// Minimum width for the long form of the title's quorum warning.
 const SENTENCE_WIDTH: u16 = 80;
 
-/// Name, problems and nodes; at the right the clock of the site, and whether the data is fresh.
+/// The title bar: cluster name, alarms and nodes, with the site's clock and data freshness on the right.
 fn title(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let (theme, words) = (canvas.theme, app.translations());
     canvas.style(area, theme.title());
@@ -123,7 +123,7 @@ fn title(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     }
     let nodes = &app.model.nodes;
     if !nodes.is_empty() {
-        // A node that is drained or does not take part is not up.
+        // Drained and non-participating nodes do not count as up.
         let up = nodes.iter().filter(|node| node.state == "up").count();
         let values = [("up", up), ("all", nodes.len())];
         let text = match is_stale(app, now) {
@@ -152,7 +152,7 @@ fn title(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     canvas.put(area, (start, 0), &text, style);
 }
 
-/// The time of day by the clock of the site, with its zone.
+/// The current time in the site's time zone.
 fn clock(app: &App, now: Instant) -> String {
     let stamp = app.model.clock_ms(now);
     let stamp = stamp.and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
@@ -177,7 +177,7 @@ fn freshness(app: &App, now: Instant) -> String {
     }
 }
 
-/// The figures that matter always. Those that do not fit are left out from the right.
+/// The key metrics line. Metrics that do not fit are dropped from the right.
 fn figures(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let (theme, words) = (canvas.theme, app.translations());
     let total = &app.model.board.total;
@@ -229,7 +229,7 @@ fn waiting(app: &App) -> String {
     }
 }
 
-/// Ready agents, or `ELIGIBLE 0/n` if some caller waits whom none of them can take.
+/// Ready agents, or `ELIGIBLE 0/n` if none of them can take a waiting caller.
 fn ready(app: &App, tone: Tone) -> (&str, String, Tone) {
     let (board, words) = (&app.model.board, app.translations());
     match (board.total.free, board.agents.get("ready").copied()) {
@@ -238,7 +238,7 @@ fn ready(app: &App, tone: Tone) -> (&str, String, Tone) {
     }
 }
 
-/// The views by name; or, while a filter or an order is set, what the list shows.
+/// The view tabs, or the filter line while a filter is set.
 fn tabs(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let (theme, words) = (canvas.theme, app.translations());
     let is_typing = app.mode == Mode::Filter;
@@ -250,7 +250,7 @@ fn tabs(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
         let cursor = if is_typing { "▏" } else { "" };
         let typed = format!("{}{cursor}", text::sanitise(app.filter()));
         let x = canvas.put(area, (x, 0), &typed, theme.strong());
-        // Of customers only those are known that were found.
+        // Server-side searches have no known total.
         if !matches!(app.view, View::Anyone | View::History | View::FullText) {
             let values = [("found", grid.rows.len()), ("all", grid.total)];
             let found = words.format("  {found} of {all}", &values);
@@ -270,7 +270,7 @@ fn tabs(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
             (view, key + words.translate(view.title()))
         })
         .collect();
-    // As many tabs before the present one as fit.
+    // Show as many tabs before the current one as fit.
     let present = tabs.iter().position(|(view, _)| *view == app.view);
     let present = present.unwrap_or(0);
     let width = |tabs: &[(View, String)]| -> usize { tabs.iter().map(|(_, tab)| text::width(tab) + 1).sum() };
@@ -285,7 +285,7 @@ fn tabs(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     }
 }
 
-/// The way to the thing that is open.
+/// Breadcrumbs to the open detail page.
 fn path(canvas: &mut Canvas<'_>, area: Rect, app: &App) {
     let theme = canvas.theme;
     let first = app.view_title();
@@ -297,7 +297,8 @@ fn path(canvas: &mut Canvas<'_>, area: Rect, app: &App) {
     }
 }
 
-/// The last deed and how to take it back; or a transfer that rings; or what went wrong; or the node that answers.
+/// The status line: the last action with its undo key, or else a ringing transfer, a connection error or the attached
+/// node.
 fn status(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let (theme, words) = (canvas.theme, app.translations());
     let mut area = area;
@@ -329,8 +330,7 @@ fn status(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     }
 }
 
-/// The whole text of a failed command, or the reason why the data is old, on the lines above the
-/// key bar.
+/// The full text of a failed command, or the reason why the data is stale, above the key bar.
 fn failure(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let failed = app.notice().filter(|notice| notice.is_bad);
     let trouble = app.link.trouble.as_ref().filter(|_| is_stale(app, now));
@@ -378,18 +378,17 @@ fn key_bar(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     }
 }
 
-/// The commands that make sense for the selected thing, those that are needed most first, as many as fit. Help
-/// and `:` always keep their space.
+/// The key bindings for the selected row, by priority, as many as fit. Space is always reserved for help and `:`.
 fn commands(canvas: &mut Canvas<'_>, area: Rect, app: &App, now: Instant) {
     let words = app.translations();
     let all = app.bindings(now).filter(|one| !one.word.is_empty());
     let (always, mut others): (Vec<&Binding>, Vec<&Binding>) =
         all.partition(|one| matches!(one.act, ConsoleKeyAction::Help | ConsoleKeyAction::Command));
     let is_first = app.opened.is_empty() && app.view == View::Now;
-    // The line above offers to undo what can be undone.
+    // The status line already offers undo.
     others.retain(|one| one.act != ConsoleKeyAction::Undo && !(one.act == ConsoleKeyAction::Back && is_first));
     let target = app.selected(now);
-    // Commands for the selected thing come first, and those for everything last.
+    // Row commands come first, and global ones last.
     let place = |one: &Binding| match (one.act, &target) {
         (ConsoleKeyAction::Open | ConsoleKeyAction::Back, _) => Some((0, 0)),
         (ConsoleKeyAction::Do(verb), Some(target)) if verb != Verb::Acknowledge && app.is_bulk(verb, target.kind) => {

@@ -1,4 +1,4 @@
-//! A view of another time: its summary, its list, and the charts of the selected row.
+//! Historical views: the summary, the list, and the charts of the selected row.
 
 use std::time::Instant;
 
@@ -13,9 +13,8 @@ use crate::console::past::day::{DayBar, DayChart};
 use crate::console::view::View;
 use crate::text;
 
-/// Columns of the vertical axis.
 const AXIS: u16 = 7;
-/// A chart's lines, with its title and time axis.
+/// Minimum chart height, including title and time axis.
 const CHART_LINES_MIN: u16 = 5;
 const CHART_LINES_MAX: u16 = 20;
 

@@ -1,4 +1,4 @@
-//! Questions in a box, in front of everything else.
+//! Modal popups.
 
 use crossterm::event::KeyCode;
 use ratatui::layout::Rect;
@@ -10,10 +10,10 @@ use crate::console::mouse::ClickAction;
 use crate::console::words::Translations;
 use crate::text;
 
-/// Lines of the screen that a box leaves free, so that the figures and the key bar stay visible.
+/// Lines kept clear of a popup, so that the key metrics and the key bar stay visible.
 const LINES_FREE: u16 = 4;
 
-/// Asks whether something harmful is really meant.
+/// Asks for confirmation of a disruptive action.
 pub fn confirm(canvas: &mut Canvas<'_>, area: Rect, deed: &UserAction, words: &Translations) {
     let (yes, no) = (words.translate("y  yes"), words.translate("n  no"));
     let answers = format!("{yes}     {no}");
@@ -36,7 +36,7 @@ pub fn input_prompt(canvas: &mut Canvas<'_>, area: Rect, question: &InputPrompt,
     let shown = height.saturating_sub(4).max(1);
     let first = place.map_or(0, |place| (place + 1).saturating_sub(shown));
     let text = wrapped(&text::sanitise(&question.text), area);
-    // A long note goes on in the next line; of a very long one the end is shown.
+    // Long input wraps; if it still does not fit, its end is shown.
     let typed = wrapped(&text::sanitise(&format!("/{}▏", question.typed)), area);
     let typed = typed.iter().skip(typed.len().saturating_sub(shown));
     let mut lines: Vec<&str> = text.iter().chain(typed).map(String::as_str).collect();
@@ -69,12 +69,12 @@ pub fn link(canvas: &mut Canvas<'_>, area: Rect, link: &str, words: &Translation
     frame(canvas, area, &lines);
 }
 
-/// Long text in lines that fit into a box.
+/// Wraps text to fit in a popup.
 fn wrapped(text: &str, area: Rect) -> Vec<String> {
     text::wrap(text, usize::from(area.width.saturating_sub(6)))
 }
 
-/// A box with lines of text in the middle of the screen. Returns the area of the text.
+/// Draws a centred box with these lines, and returns its inner area.
 pub(super) fn frame(canvas: &mut Canvas<'_>, area: Rect, lines: &[&str]) -> Rect {
     let longest = lines.iter().map(|line| text::width(line)).max();
     let inner = longest.unwrap_or(0).clamp(20, usize::from(area.width).saturating_sub(6).max(20));

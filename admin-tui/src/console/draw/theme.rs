@@ -15,7 +15,7 @@ impl Theme {
         Self { color }
     }
 
-    /// Reads the environment: `NO_COLOR` with any text turns colours off.
+    /// Disables colour if `NO_COLOR` is set and non-empty.
     pub fn from_env() -> Self {
         Self::new(std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty()))
     }
@@ -37,7 +37,7 @@ impl Theme {
         self.fg(Color::Cyan).add_modifier(Modifier::BOLD)
     }
 
-    /// Text that stands out.
+    /// Emphasised text.
     pub fn strong(self) -> Style {
         Style::new().add_modifier(Modifier::BOLD)
     }
@@ -47,12 +47,12 @@ impl Theme {
         self.fg(Color::Cyan).add_modifier(Modifier::BOLD)
     }
 
-    /// A box over the screen.
+    /// A modal popup.
     pub fn popup(self) -> Style {
         self.fg(Color::Yellow).add_modifier(Modifier::BOLD)
     }
 
-    /// Data that may be wrong.
+    /// A critical state or stale data.
     pub fn alarm(self) -> Style {
         self.badge(Color::White, Color::Red)
     }
@@ -67,7 +67,7 @@ impl Theme {
         if self.color { Style::new().fg(text).bg(background) } else { self.title() }
     }
 
-    /// A cell.
+    /// The style of a cell with this tone.
     pub fn tone(self, tone: Tone) -> Style {
         match tone {
             Tone::Plain => Style::new(),

@@ -27,7 +27,7 @@ pub enum FieldKind {
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Field {
-    /// Its key; `a.b` addresses a nested value.
+    /// The field's key; `a.b` addresses a nested value.
     pub key: String,
     /// The label, translated when drawn.
     pub label: String,
@@ -36,7 +36,7 @@ pub struct Field {
     pub kind: FieldKind,
     /// Valid or suggested values.
     pub choices: Vec<String>,
-    /// What applies while it is empty.
+    /// The default, shown as a placeholder while the field is empty.
     pub default_text: String,
     pub is_required: bool,
     /// The current input.

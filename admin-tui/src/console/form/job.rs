@@ -25,7 +25,7 @@ pub enum Job {
     History(Option<u64>),
     /// Previews a rollback to the first version from the second, active one.
     PreviewRollback(u64, u64),
-    /// Carries it out.
+    /// Performs that rollback.
     Rollback(u64, u64),
     /// Lists the campaigns for a lead import; this one is preselected.
     Campaigns(Option<String>),
@@ -39,7 +39,7 @@ pub enum Job {
     Save(Box<SiteForm>, Box<Form>),
     /// Creates a login for an agent, or resets the existing one.
     Invite(String),
-    /// Fetches the agents' current states for a loan to this queue; the overview rarely refreshes them.
+    /// Fetches the agents' current states for a temporary assignment to this queue; the overview rarely refreshes them.
     Lend(String),
 }
 
@@ -64,13 +64,13 @@ pub enum Outcome {
     Listed(SiteObjects),
     /// The keys of a form, with its object unless that is new.
     Opened(SiteObjects),
-    /// Somebody else has changed the object; nothing was saved.
+    /// The object was changed concurrently; nothing was saved.
     Conflict(SiteObjects),
     /// The site change, and the invitation link of a new agent.
     Saved(Value, Option<Result<String, Failure>>),
     /// An invitation link.
     Invited(String),
-    /// The queue of a loan, and the agents.
+    /// The queue of a temporary assignment, and the agents.
     Candidates(String, Vec<Agent>),
 }
 
@@ -160,10 +160,10 @@ fn load(client: &Client, section: &str, name: Option<&str>) -> Result<SiteObject
 fn save(client: &Client, site: &SiteForm, form: &Form) -> Result<Outcome, Failure> {
     let mut request = site.request(form)?;
     if site.name(form).starts_with('#') {
-        // In another version, the position may be another object's.
+        // In another version, this position may refer to a different object.
         request.base = Some(site.version);
     } else if let Some(object) = &site.object {
-        // Changes to other objects since the form was opened are no conflict.
+        // Concurrent changes to other objects are not a conflict.
         let latest = load(client, &site.section.name, Some(&object.name))?;
         if latest.objects.first() != Some(object) {
             return Ok(Outcome::Conflict(latest));

@@ -15,7 +15,7 @@ use crate::error::Failure;
 
 const SECRET_HINT: &str = english("Type or paste the secret. It is stored encrypted and never shown.");
 
-/// Optional keys that a new object gets the first choice of.
+/// Optional keys that are prefilled with their first choice in a new object.
 const SUGGESTED: [(&str, &str); 7] = [
     ("agent", "extension"),
     ("agent", "queues"),
@@ -95,7 +95,7 @@ pub fn form(loaded: &SiteObjects, words: &Translations) -> Form {
 pub fn rebase(stale: &mut Form, loaded: &SiteObjects, words: &Translations) {
     let mut fresh = form(loaded, words);
     for new in &mut fresh.fields {
-        // A field that both changed shows the other value, so that it is not overwritten unseen.
+        // If both sides changed a field, show the stored value, so that it is not overwritten unseen.
         if let Some(old) = stale.fields.iter().find(|old| old.key == new.key && old.original == new.original) {
             new.text.clone_from(&old.text);
         }

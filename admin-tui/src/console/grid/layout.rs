@@ -13,17 +13,18 @@ const NAME_COLUMNS: [&str; 11] =
 /// With more names, trying every position of the ellipsis would delay the redraw.
 const SEARCHED_NAMES_MAX: usize = 500;
 
-/// The columns that fit into a given space.
+/// Sizes of the columns that fit in the available width.
 #[derive(Clone, Debug)]
 pub struct Layout {
     pub widths: Vec<usize>,
-    /// How much of a truncated cell's end each of them shows, for [`text::fit_middle`].
+    /// Per column, the width kept after the ellipsis; see [`text::fit_middle`].
     pub tails: Vec<usize>,
 }
 
 impl Grid {
-    /// Fits the columns into `space`, two blanks apart. Each gets its minimum, dropping columns from the right; the
-    /// rest goes to those that need more, priority columns first. It reads every row, so the result is cached.
+    /// Fits the columns into `space`, two spaces apart. Each gets its minimum width, dropping columns from the right;
+    /// the remainder goes to those that need more, priority columns first. This reads every row, so the result is
+    /// cached.
     pub fn layout(&self, space: usize) -> Layout {
         match self.layout.get_or_init(|| (space, self.measure(space))) {
             (cached, layout) if *cached == space => layout.clone(),

@@ -51,7 +51,7 @@ impl HistoryPage {
         is_due.then_some(Job::History(Some(oldest)))
     }
 
-    /// The version that a rollback restores, and the active one. On the active one, that is its predecessor.
+    /// The version to restore and the active version. If the active version is selected, its predecessor is restored.
     pub fn rollback(&self) -> Option<(u64, u64)> {
         Some((self.versions.get(self.selected.max(1))?.version, self.versions.first()?.version))
     }

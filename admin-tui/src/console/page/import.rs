@@ -113,7 +113,7 @@ pub struct ImportPage {
     pub run: ImportRun,
     /// True for the preview.
     pub is_dry_run: bool,
-    /// How it has ended; `None` while it runs.
+    /// The outcome; `None` while running.
     pub ended: Option<Result<(), String>>,
     columns: Vec<ColumnPreview>,
     rows: u64,
@@ -158,7 +158,7 @@ impl ImportPage {
             }
             ImportEvent::Rows(done) => self.done = done,
             ImportEvent::Note(note) => {
-                // The first notes describe the file, and the last ones sum up.
+                // The first notes describe the file and the last ones summarise, so drop from the middle.
                 if self.notes.len() == NOTES_MAX {
                     self.notes.remove(NOTES_MAX / 2);
                     self.omitted_notes += 1;

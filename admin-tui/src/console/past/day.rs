@@ -19,7 +19,7 @@ use crate::text;
 
 /// The columns of queues, and of one queue's hours.
 pub static QUEUES: [[Column; 10]; 2] = [queue_columns("QUEUE"), queue_columns("START")];
-/// The same for agents.
+/// The columns of agents, and of one agent's hours.
 pub static AGENTS: [[Column; 10]; 2] = [agent_columns("AGENT"), agent_columns("START")];
 /// The columns of pools, which are queues that share agents.
 pub static POOLS: [Column; 6] = [

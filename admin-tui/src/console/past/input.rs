@@ -1,4 +1,4 @@
-//! The keys that move through time.
+//! Keys for navigating through time.
 
 use std::time::Instant;
 
@@ -151,7 +151,7 @@ impl App {
         was_open
     }
 
-    /// Makes the requests follow the date, the selected row and the search text.
+    /// Syncs the request parameters with the date, selected row and search text.
     pub fn sync_past(&mut self, now: Instant) {
         if self.view.topic() != Topic::Past || !self.opened.is_empty() {
             return;
@@ -169,7 +169,7 @@ impl App {
         }
     }
 
-    /// The request for [`Topic::PastDetail`].
+    /// The request for [`Topic::HistoricalDetail`].
     pub fn past_detail_path(&self) -> Option<String> {
         match self.opened.last() {
             Some(page) => Some(ladder::path(&page.target.id)),

@@ -28,7 +28,8 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
             step.map(full_text).unwrap_or_default()
         }
         (Some(PastData::Refused(why)), _) => wrapped(why, Tone::Warn),
-        // It stands for the first step, or the input guard would take the response for a moved selection.
+        // The placeholder targets the first step; otherwise the input guard would mistake the response for a moved
+        // selection.
         (_, None) => vec![line(look.translate("loading…"), Tone::Dim).of(TargetKind::Ladder, &format!("{id}#0"))],
         _ => wrapped(look.translate("loading…"), Tone::Dim),
     }

@@ -1,6 +1,6 @@
-//! Views of another time than now: replay, daily statistics, staffing, full-text search and SIP ladders.
+//! Historical and forecast views: replay, daily statistics, staffing, full-text search and SIP ladders.
 //!
-//! A response is stored with its request's path, so that one day's figures never appear under another's heading.
+//! A response is stored with its request path, so that one day's statistics never appear under another's heading.
 
 pub mod day;
 mod input;
@@ -23,7 +23,7 @@ use crate::error::Failure;
 /// The body of a response.
 #[derive(Clone, Debug, PartialEq)]
 pub enum PastData {
-    /// The floor at an instant.
+    /// Queue and agent states at a point in time.
     Replay(api::Replay),
     /// Statistics by subject or interval.
     Statistics(Vec<api::CallStats>),
@@ -36,14 +36,14 @@ pub enum PastData {
     Refused(String),
 }
 
-/// A response to [`Topic::Past`] or [`Topic::PastDetail`].
+/// A response to [`Topic::Historical`] or [`Topic::HistoricalDetail`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct PastResponse {
     pub path: String,
     pub data: PastData,
 }
 
-/// What these views ask for, and the responses.
+/// Query parameters and responses of these views.
 #[derive(Debug, Default)]
 pub struct PastModel {
     list: Option<PastResponse>,
@@ -58,9 +58,9 @@ pub struct PastModel {
     staffing_day: Option<Date>,
     /// The charted queue, agent or pool.
     subject: Option<String>,
-    /// Its intervals are listed instead of all subjects.
+    /// Lists the subject's intervals instead of all subjects.
     shows_intervals: bool,
-    /// The selection to return to from there.
+    /// The selection to restore when the intervals are closed.
     subject_selection: Option<Selection>,
     terms: String,
     /// The cursors that lead to the current page of results.
@@ -182,7 +182,7 @@ pub fn grid(look: &ViewContext<'_>, view: View, filter: &str) -> Grid {
     }
 }
 
-/// The lines above a list: its time, a summary, and what it lacks.
+/// The lines above a list: its time, a summary and any warnings.
 pub fn summary(look: &ViewContext<'_>, view: View) -> Vec<Cell> {
     let past = &look.model.past;
     let mut lines = match view {

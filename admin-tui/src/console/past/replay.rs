@@ -1,4 +1,4 @@
-//! The floor at a past instant: waiting contacts, then agents by state.
+//! Replay of a point in time: waiting contacts, then agents by state.
 
 use std::cmp::Reverse;
 

@@ -24,7 +24,7 @@ pub(super) fn path(terms: &str, cursor: Option<&String>) -> Option<String> {
     (!terms.is_empty()).then(|| request.to_string())
 }
 
-/// Reads a page, in which a transcript has the ID of its call.
+/// Fetches a page, replacing each transcript's ID with that of its call.
 pub(super) fn fetch(client: &Client, path: &str) -> Result<SearchPage, Failure> {
     let mut page: SearchPage = client.get(path)?;
     for hit in page.hits.iter_mut().filter(|hit| hit.kind == SearchKind::Transcript) {

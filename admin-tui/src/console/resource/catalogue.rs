@@ -36,17 +36,16 @@ static ENTRIES: LazyLock<Vec<Entry>> = LazyLock::new(|| {
 
 /// An operation, or one variant of an operation whose body is a tagged enum.
 pub struct Entry {
-    /// Its declaration.
     pub operation: &'static Operation,
-    /// Its unique English label.
+    /// Unique English label.
     pub title: String,
     /// The variant's `type`.
     pub tag: Option<String>,
-    /// Its inputs, in form order.
+    /// Inputs, in form order.
     pub inputs: Vec<Property>,
-    /// The name of its response type, or of the items.
+    /// Name of the response type, or of its item type for a list.
     pub response: String,
-    /// Its rows, if it is a list.
+    /// Row schema, if the operation returns a list.
     pub table: Option<Table>,
 }
 
@@ -166,7 +165,7 @@ fn table(operation: &Operation, response: &Schema) -> Option<Table> {
     let usual = ["id", "cursor", "name"].into_iter().find(|name| kind(name).is_some());
     let key = words(hints!(operation, Key).next().or(usual).or(Some(fields.first()?.as_str())));
     let columns = fields.iter().enumerate().map(|(index, field)| {
-        // The catalogue is built once.
+        // The catalogue is built once, so the leak is bounded.
         let head: &'static str = labels::among(field, fields.iter(), &Translations::default()).to_uppercase().leak();
         match kind(field) {
             Some(FieldKind::Integer | FieldKind::Number) => right(head, 4),
@@ -182,17 +181,17 @@ fn table(operation: &Operation, response: &Schema) -> Option<Table> {
 }
 
 impl Entry {
-    /// True unless it is a `GET`.
+    /// Whether the method is not `GET`.
     pub fn is_mutating(&self) -> bool {
         self.operation.method != "GET"
     }
 
-    /// True if it needs confirmation.
+    /// Whether the operation needs confirmation.
     pub fn is_destructive(&self) -> bool {
         self.operation.method == "DELETE" || self.tag.is_some() || self.operation.hints.contains(&Hint::Destructive)
     }
 
-    /// True if its response is just the object, which a read of the same resource returns too.
+    /// Whether the response is just the resource, as a `GET` would return it.
     pub fn returns_its_object(&self) -> bool {
         all().any(|one| {
             !one.is_mutating() && one.response == self.response && subject(one.operation) == subject(self.operation)
@@ -204,12 +203,12 @@ impl Entry {
         hints!(self.operation, Secret).next()
     }
 
-    /// The code of the alarm about its rows.
+    /// Code of the alarm associated with this list.
     pub fn alarm(&self) -> Option<&'static str> {
         hints!(self.operation, Alarm).next()
     }
 
-    /// Further words that find it.
+    /// Additional search keywords.
     pub fn aliases(&self) -> &'static str {
         hints!(self.operation, Aliases).next().unwrap_or_default()
     }

@@ -1,4 +1,4 @@
-//! From an action to its form and its request.
+//! Builds an action's form and request.
 
 use std::io::Read;
 use std::path::Path;
@@ -17,7 +17,7 @@ use crate::console::words::{Translations, english};
 use crate::error::{Failure, describe_read_error};
 use crate::{limits, text};
 
-/// Above every operation's own limit, which the node reports.
+/// Exceeds every operation's upload limit, so that the node reports the actual one.
 const FILE_BYTES_MAX: u64 = 16 << 20;
 
 /// An action that the user can choose.
@@ -29,7 +29,7 @@ pub struct Invocation {
     /// The form's initial values.
     pub initial: Value,
     pub subject: Option<String>,
-    /// It applies to the marked rows.
+    /// Whether the action applies to all marked rows.
     pub is_bulk: bool,
 }
 
@@ -43,7 +43,7 @@ impl Invocation {
         self.subject.as_ref().map_or_else(|| title.to_owned(), |subject| format!("{title}: {subject}"))
     }
 
-    /// The inputs left for the user.
+    /// The inputs that the user must still supply.
     pub fn open_inputs(&self) -> impl Iterator<Item = &Property> {
         let is_selected = self.subject.is_some() && self.entry.takes_filter();
         self.entry.inputs.iter().filter(move |input| {
@@ -75,7 +75,7 @@ impl Invocation {
             .collect()
     }
 
-    /// What the user has entered; for a `PATCH`, only the changes. Fails with the index of an invalid duration.
+    /// The form's values; for a `PATCH`, only the changes. Fails with the index of an invalid duration.
     pub fn entered(&self, form: &Form) -> Result<Arguments, usize> {
         let is_patch = self.entry.operation.method == "PATCH";
         let mut values = if is_patch { form.changes() } else { form.values() };
@@ -140,7 +140,7 @@ pub struct OperationRequest {
 }
 
 impl OperationRequest {
-    /// Its body. Reads the files that it names.
+    /// Builds the request body, reading any files to upload.
     pub fn body(&self) -> Result<Value, Failure> {
         let mut body = json!({});
         for input in &self.entry.inputs {
@@ -161,7 +161,7 @@ impl OperationRequest {
         Ok(body)
     }
 
-    /// Sends it. Blocks.
+    /// Sends the request (blocking).
     pub fn send(&self, client: &Client) -> Result<Value, Failure> {
         let client = client.fork(limits::APPLY_TIMEOUT)?;
         let target = request_target(self.entry, &self.arguments);

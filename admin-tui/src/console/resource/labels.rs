@@ -14,7 +14,7 @@ pub fn field(name: &str, words: &Translations) -> String {
     translated(&english(name), words)
 }
 
-/// The same among the fields of its row, where `why` and `reason` may meet.
+/// Like [`field`], but distinguishes `why` from `reason` when a row has both.
 pub fn among<'n>(name: &str, mut fields: impl Iterator<Item = &'n String>, words: &Translations) -> String {
     let is_cause = name == "why" && fields.any(|field| field == "reason");
     field(if is_cause { "cause" } else { name }, words)

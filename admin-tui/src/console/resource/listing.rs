@@ -23,7 +23,7 @@ pub struct Resources {
     pub stack: Vec<Listing>,
     /// The response or row that is being inspected.
     pub document: Value,
-    /// Credentials that wait for the current dialog to close.
+    /// Credentials to show once the current dialog closes.
     pub secrets: VecDeque<Vec<String>>,
 }
 
@@ -38,12 +38,11 @@ impl Resources {
 #[derive(Debug)]
 pub struct Listing {
     pub entry: &'static Entry,
-    /// Its path parameters and query.
+    /// Path and query parameters.
     pub arguments: Arguments,
     /// Where Esc returns to.
     pub origin: Position,
     pages: Vec<Page>,
-    /// The index of the page to request.
     wanted: usize,
 }
 

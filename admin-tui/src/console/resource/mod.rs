@@ -1,7 +1,7 @@
 //! Generic views and actions, derived from the API's operation declarations.
 //!
-//! [`catalogue`] relates lists to their actions, [`listing`] pages through the open list, and [`invocation`] turns
-//! an action into a form and a request. `views::resource` renders them, and `act::resource` drives them.
+//! [`catalogue`] relates lists to their actions, [`listing`] pages through the open list, and [`invocation`] turns an
+//! action into a form and a request. `views::resource` renders them, and `action::resource` drives them.
 
 pub mod catalogue;
 pub mod invocation;

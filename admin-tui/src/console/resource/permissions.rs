@@ -12,7 +12,7 @@ use crate::error::Failure;
 pub struct Permissions(Option<BTreeSet<String>>);
 
 impl Permissions {
-    /// Asks the node. One of the previous release tells only the role.
+    /// Queries the node. A node on the previous release reports only the role.
     pub fn fetch(client: &Client) -> Result<Self, Failure> {
         match client.call(ops::session_permissions()) {
             Ok(ids) => Ok(Self(Some(ids.into_iter().collect()))),

@@ -22,7 +22,7 @@ pub struct Property {
     pub name: String,
     pub description: String,
     pub kind: FieldKind,
-    /// Its valid or suggested values.
+    /// Valid or suggested values.
     pub choices: Vec<String>,
     pub is_required: bool,
     pub location: Location,
@@ -50,7 +50,7 @@ impl Schema {
         referenced(&self.root).unwrap_or_default()
     }
 
-    /// Its properties: the required ones in declaration order, then the others by name.
+    /// Required properties in declaration order, then the others by name.
     pub fn properties(&self) -> Vec<Property> {
         self.properties_of(&self.root)
     }

@@ -1,4 +1,4 @@
-//! The effects of keys, clicks and answers to questions.
+//! Effects of keys, clicks and prompt input.
 
 use crossterm::event::{MouseButton, MouseEvent, MouseEventKind};
 use strowger_api::Action;
@@ -12,7 +12,7 @@ use crate::console::view::Pane;
 const SIZE: (u16, u16) = (80, 24);
 
 impl Desk {
-    /// Carries out the only deed among effects, as the exchange does. Returns its order.
+    /// Reports success for the single action in `effects`, and returns its request.
     pub(super) fn done(&mut self, effects: Vec<Effect>) -> WriteRequest {
         let Ok([Effect::Do(deed)]) = <[Effect; 1]>::try_from(effects) else {
             panic!("not one deed");
@@ -22,7 +22,7 @@ impl Desk {
         order
     }
 
-    /// Clicks on the first place of the screen with this text.
+    /// Clicks the first occurrence of `text` on the screen.
     fn click(&mut self, text: &str) -> Vec<Effect> {
         let screen = self.screen(SIZE);
         let mut lines = screen.lines().zip(0..);
@@ -44,7 +44,7 @@ fn own(text: &str) -> String {
     text.to_owned()
 }
 
-/// Acts on agents and calls: keys, what the exchange is told, and the command that takes it back.
+/// Agent and call actions: the keys, the expected command and its undo command.
 fn acts_on_people() -> Vec<(&'static str, Action, Option<Action>)> {
     let agent = || own("agent002");
     let call = || own("call_2");
@@ -82,7 +82,7 @@ fn acts_on_people() -> Vec<(&'static str, Action, Option<Action>)> {
     ]
 }
 
-/// The same for everything else.
+/// The remaining actions, in the same format.
 fn acts_on_things() -> Vec<(&'static str, Action, Option<Action>)> {
     let drain = || Action::NodeDrain { node: own("node_1") };
     let undrain = || Action::NodeUndrain { node: own("node_1") };
@@ -122,7 +122,7 @@ fn keys_act_on_the_selected_thing_and_u_takes_it_back() {
         let effects = desk.keys(keys);
         assert_eq!(desk.done(effects), WriteRequest::Command(action), "{keys:?}");
         assert_eq!(desk.app.mode, Mode::Browse);
-        // A transfer is done only with its event.
+        // A transfer completes only on its event.
         desk.send(super::passing::ended("call_1", 200));
         let screen = desk.screen(SIZE);
         assert!(screen.contains("done: "), "{keys:?}: {screen}");
@@ -342,7 +342,7 @@ fn search_without_result_says_so() {
     desk.keys("/");
     assert!(desk.screen(SIZE).contains("type a name or number"));
     desk.keys("wei");
-    // The first responses are those to "w".
+    // The first responses are for the earlier query "w".
     for _ in 0..2 {
         assert!(desk.screen(SIZE).contains("loading…"));
         desk.app.model.books.on_response(Topic::History, desk.now);
@@ -360,7 +360,7 @@ fn parts_of_the_first_screen_take_keys_in_turn() {
         assert_eq!(desk.app.focus(), part);
         desk.keys("\t");
     }
-    // On the second part now: the first caller is served first.
+    // The callers pane has the focus, so `+` prioritises its first caller.
     let effects = desk.keys("+");
     let order = desk.done(effects);
     assert!(matches!(order, WriteRequest::Command(Action::CallPrioritize { call, .. }) if call == "call_2"));

@@ -1,4 +1,4 @@
-//! The end of a transfer, and the parties of a call after it.
+//! Transfer results, and a call's parties after a transfer.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! Replay, daily figures, full-text search and SIP ladders.
+//! Replay, daily statistics, full-text search and SIP ladders.
 
 use super::*;
 use crate::console::past::{PastData, PastResponse};

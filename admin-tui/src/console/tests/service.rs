@@ -1,4 +1,4 @@
-//! Cases, campaigns and customers on the screen, and the acts on them.
+//! Case, campaign and customer views, and their actions.
 
 use strowger_api::{Action, Campaign, CampaignDryRun, CaseCount, Task, TaskAttempt};
 
@@ -13,7 +13,7 @@ use crate::limits;
 
 const SIZE: (u16, u16) = (80, 24);
 
-/// A complaint that is overdue, a repair about which a call was promised, and an enquiry of somebody unknown.
+/// An overdue complaint, a repair with a scheduled callback, and an enquiry from an unknown caller.
 fn cases() -> Vec<Value> {
     let complaint = json!({ "id": "case_1", "kind": "complaint", "title": "Complaint",
         "subject": "It leaks", "state": "open", "owner": "agent:agent011", "due_at": ago(10_800),
@@ -30,7 +30,7 @@ fn cases() -> Vec<Value> {
     vec![complaint, repair, enquiry]
 }
 
-/// A campaign with two people on its list.
+/// A campaign with two open tasks.
 fn campaign(name: &str, title: &str) -> Campaign {
     Campaign {
         name: name.to_owned(),
@@ -95,7 +95,7 @@ fn steps() -> FunnelData {
     }
 }
 
-/// The answers to all that the console asks about customers and for them.
+/// Fixture responses for the CRM and campaign topics.
 pub(super) fn answers() -> Vec<TopicResponse> {
     let cases = cases();
     let mut open = cases[0].clone();
@@ -149,7 +149,7 @@ pub(super) fn answers() -> Vec<TopicResponse> {
     ]
 }
 
-/// A recorded talk on which somebody has left a mark.
+/// A recording that has been scored.
 fn recording(call: &str, sentence: &str) -> Value {
     let review = json!({ "mark": 4, "text": sentence, "by": "lisa", "at": ago(60) });
     json!({ "id": "rec_7", "cursor": "1", "call": call, "from": "01062345761", "to": "4008",
@@ -211,7 +211,7 @@ fn everything_about_a_customer_can_be_opened() {
     }
 }
 
-/// Acts: keys, what the exchange is told, and what takes it back.
+/// Test cases: the keys, the expected request and its undo request.
 fn changes() -> Vec<(&'static str, WriteRequest, Option<WriteRequest>)> {
     let case = |wish: Value| WriteRequest::Request("PATCH", "/v1/cases/case_1".to_owned(), wish);
     let turn = |word: &str| WriteRequest::Request("POST", format!("/v1/campaigns/check/{word}"), json!({}));
@@ -253,7 +253,7 @@ fn changes() -> Vec<(&'static str, WriteRequest, Option<WriteRequest>)> {
         // The last line of a campaign is a task.
         ("M\nGxy", drop, None),
         ("M\nGdnow\n", sooner, None),
-        // A call was promised for the second case: its time is the first of two dates.
+        // The second case has a callback, which is the first of its two dates.
         ("C↓d\nnow\n", call(json!("now")), Some(call(json!(ago(-5_400))))),
     ]
 }
@@ -389,7 +389,7 @@ fn time_that_was_promised_before_comes_back() {
     assert_eq!(desk.done(effects), WriteRequest::Request("PATCH", path, back));
 }
 
-/// The paths of the requests among effects.
+/// The paths of the fetches among `effects`.
 fn paths_of(effects: &[Effect]) -> Vec<String> {
     let asks = effects.iter().filter_map(|effect| match effect {
         Effect::Ask(ask) => Some(ask.path.clone()),

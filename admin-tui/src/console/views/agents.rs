@@ -1,4 +1,4 @@
-//! Agents: those who need a look, the list, and one agent with the present call.
+//! Agents: the overview's attention list, the full list, and the detail page with the current call.
 
 use strowger_api::{Agent, BoardAgent};
 
@@ -11,7 +11,6 @@ use crate::console::target::{Target, TargetKind};
 use crate::console::words::english;
 use crate::{limits, text};
 
-/// Columns of the agents who need a look.
 pub static NOTICES: [Column; 4] =
     [left("AGENT", 8), left("STATE", 7), right("TIME", 5), priority_column("DETAILS", 10)];
 
@@ -25,7 +24,7 @@ pub static COLUMNS: [Column; 7] = [
     left("QUEUES", 8),
 ];
 
-/// The same on a site with teams, where membership matters more than the extension.
+/// Columns for a site with teams, where membership matters more than the extension.
 static TEAM_COLUMNS: [Column; 8] = [
     COLUMNS[0],
     COLUMNS[1],
@@ -43,7 +42,7 @@ fn short_state(label: &str, state: &str) -> Cell {
     text_cell(&label).tone(agent_tone(state))
 }
 
-/// Agents who need a look, the worst first; then the others at work, as far as a screen can have room for them.
+/// Agents who need attention, worst first, then as many other signed-in agents as a screen could fit.
 pub fn attention_grid(look: &ViewContext<'_>) -> Grid {
     let notices = &look.model.board.notices;
     let first = notices.iter().map(|agent| {
@@ -98,13 +97,13 @@ fn why(look: &ViewContext<'_>, agent: &BoardAgent) -> String {
     }
 }
 
-/// A reason behind the party with whom the agent talks.
+/// Prefixes `reason` with the agent's remote party.
 fn with_party(look: &ViewContext<'_>, agent: &BoardAgent, reason: &str) -> String {
     let party = look.model.agent(&agent.id).and_then(|agent| remote_party(look, agent));
     party.map_or_else(|| reason.to_owned(), |party| format!("{party}, {reason}"))
 }
 
-/// All agents, those at work first.
+/// All agents, signed-in ones first.
 pub fn grid(look: &ViewContext<'_>) -> Grid {
     let mut agents: Vec<&Agent> = look.model.agents.iter().collect();
     agents.sort_by_cached_key(|agent| (agent.state == "signed_out", text::natural_key(&agent.id)));
@@ -130,8 +129,7 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
     Grid::new(columns, rows.collect(), look.words)
 }
 
-/// The caller whom the agent talks to, and the reason of a pause. What follows after the call is shown as
-/// well.
+/// The DETAILS cell: the remote party, the Not ready reason, and any state change pending after the call.
 fn remark(look: &ViewContext<'_>, agent: &Agent) -> Cell {
     let caller = remote_party(look, agent);
     let next = match (&agent.next_pause, agent.next_sign_out) {
@@ -157,7 +155,7 @@ pub(super) fn remote_party(look: &ViewContext<'_>, agent: &Agent) -> Option<Stri
         return call.and_then(|call| calls::caller(look.model, call));
     };
     let who = starred(party.tier.as_ref(), party.name.as_deref(), &party.number);
-    // The agent's phone is up, and rings at the other end.
+    // The agent's leg is answered, but the far end is still ringing.
     let calls = agent.state == "talking" && !party.talks;
     Some(if calls { look.format("out: {who}", &[("who", &who)]) } else { who })
 }

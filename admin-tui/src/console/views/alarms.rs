@@ -1,5 +1,5 @@
-//! Problems: alarms, worst first, and people who wait for somebody to act. In other languages than English,
-//! alarms are said by their code.
+//! Alarms, worst first, and customers awaiting follow-up. In languages other than English, alarm texts are translated
+//! by code.
 
 use strowger_api::{Alarm, BoardQueue};
 
@@ -14,22 +14,22 @@ use crate::console::view::View;
 use crate::console::words::english;
 use crate::text;
 
-/// The code of the alarm that an agent calls for help.
+/// Alarm code: an agent requests help.
 const HELP: &str = "SW0670";
-/// Agents on pause whom a problem names.
+/// Maximum number of paused agents that an alarm lists.
 const PAUSES: usize = 3;
-/// The code of the alarm that cases are overdue.
+/// Alarm code: cases are overdue.
 const CASES_OVERDUE: &str = "SW0690";
-/// The code of the alarm for set-aside, failed and unknown messages.
+/// Alarm code: set-aside, failed and unknown messages.
 const MESSAGE_PROBLEMS: &str = "SW0801";
-/// With fewer callers in half an hour, a missed goal may be chance.
+/// With fewer calls in half an hour, a missed goal may be noise.
 const CALLERS_JUDGED_MIN: u64 = 10;
 
-/// Columns of the list. The first screen shows what is wrong and what to do.
+/// The overview shows only the problem and the action.
 pub static COLUMNS: [Column; 5] =
     [left("PROBLEM", 30), left("ACTION", 12), right("TIME", 7), right("COUNT", 5), left("CODE", 6)];
 
-/// Alarms in the order of the exchange, then what waits for somebody.
+/// Alarms in server order, then missed goals and follow-ups.
 pub fn grid(look: &ViewContext<'_>) -> Grid {
     let alarms = look.model.board.alarms.iter();
     let mut rows: Vec<Row> = alarms.map(|alarm| alarm_row(look, alarm)).collect();
@@ -48,14 +48,14 @@ fn conversations_waiting(model: &Model) -> u64 {
     model.board.channels.iter().map(|channel| channel.waiting).sum()
 }
 
-/// A queue that has missed its goal in the last half hour. The figures are thousandths.
+/// A queue that missed its service-level goal in the last half hour. Values are permille.
 struct BelowGoal<'m> {
     queue: &'m BoardQueue,
     level: u64,
     goal: u64,
 }
 
-/// Such queues, unless an alarm is about them already.
+/// Queues below their goal, except those that already have an alarm.
 fn below_goal(model: &Model) -> impl Iterator<Item = BelowGoal<'_>> {
     model.board.queues.iter().filter_map(|queue| {
         let recent = queue.half_hour.as_ref()?;
@@ -101,13 +101,12 @@ pub fn unacknowledged<'m>(model: &'m Model, target: &Target) -> Option<&'m Alarm
     alarms.find(|alarm| alarm.acknowledged_by.is_none() && meant(alarm) == *target)
 }
 
-/// The thing that the row of an alarm stands for.
 fn meant(alarm: &Alarm) -> Target {
     let list = |view: View| Target::new(TargetKind::List, view.title());
     match (alarm.code.as_str(), alarm.about.as_slice()) {
-        // The agent who calls for help is meant at once: to open, to listen and to write to.
+        // Target the agent directly, so that open, listen and message work from this row.
         (HELP, [agent]) => Target::new(TargetKind::Agent, agent),
-        // The row leads to the list in which somebody can do something about it.
+        // Link to the list where the problem can be handled.
         (CASES_OVERDUE, [kind]) => Target::new(TargetKind::Cases, kind),
         (CASES_OVERDUE, _) => list(View::Cases),
         (CAMPAIGN_IDLE, [campaign]) => Target::new(TargetKind::Campaign, campaign),
@@ -118,7 +117,7 @@ fn meant(alarm: &Alarm) -> Target {
         (TARGET_BREACHED, [name]) => Target::new(TargetKind::Talks, &format!("target\t{name}")),
         (CANARY_ROLLED_BACK, [name]) => Target::new(TargetKind::Talks, &format!("canary\t{name}")),
         (TARGET_BREACHED | CANARY_ROLLED_BACK, _) => list(View::Targets),
-        // The only call without sound, or the only VIP who waits, is meant at once too.
+        // Likewise target a single no-audio call or waiting VIP directly.
         (code, [call]) if kind(code) == Some(TargetKind::Call) => Target::new(TargetKind::Call, call),
         _ => Target::new(TargetKind::Alarm, &id(alarm)),
     }
@@ -135,14 +134,14 @@ pub fn for_agent(look: &ViewContext<'_>, agent: &str) -> Vec<Line> {
     let own = alarms
         .filter(|alarm| kind(&alarm.code) == Some(TargetKind::Agent) && alarm.about.iter().any(|about| about == agent));
     own.flat_map(|alarm| {
-        // The translation does not have the agent's own words.
+        // The translation would omit the agent's own message.
         let (what, next) = (wrapped(&alarm.what), sentences(look, alarm).1);
         what.into_iter().chain(wrapped(&next))
     })
     .collect()
 }
 
-/// People who are nobody's fault, but wait.
+/// Rows for customers awaiting follow-up; these are not alarms.
 fn tasks(look: &ViewContext<'_>) -> Vec<Row> {
     let unheard = look.model.mailboxes.iter().filter(|one| one.new > 0);
     let names: Vec<&str> = unheard.clone().map(|one| one.name.as_str()).collect();
@@ -176,7 +175,7 @@ fn tasks(look: &ViewContext<'_>) -> Vec<Row> {
     rows.collect()
 }
 
-/// Next steps for which the exchange names a command, since it cannot know that a supervisor reads them here.
+/// Console equivalents of next steps that name a CLI command; the server cannot know where an alarm is displayed.
 static HERE: [(&str, &str); 8] = [
     (MESSAGE_PROBLEMS, "press X, then r to retry or d to dismiss"),
     ("SW0612", "check with agent; r sets Ready"),
@@ -188,20 +187,20 @@ static HERE: [(&str, &str); 8] = [
     ("SW0702", "sign agents in, or pause the campaign with p"),
 ];
 
-/// The next step as the exchange says it, without commands for a shell.
+/// The server's next step, with CLI commands replaced or removed.
 fn next_step(alarm: &Alarm) -> &str {
     let names_command = alarm.next.contains("`strowger ");
     let mut here = HERE.iter().filter(|_| names_command);
     let own = here.find(|(code, _)| *code == alarm.code);
     let Some((_, text)) = own else {
-        // Elsewhere a command stands behind the advice.
+        // Otherwise strip the command that follows the advice.
         let advice = alarm.next.split_once("; `strowger ");
         return advice.map_or(alarm.next.as_str(), |(advice, _)| advice);
     };
     text
 }
 
-/// The things that an alarm is about, as people call them.
+/// Display names of an alarm's entities.
 fn names(look: &ViewContext<'_>, alarm: &Alarm) -> Vec<String> {
     let kind = kind(&alarm.code).filter(|kind| matches!(kind, TargetKind::Agent | TargetKind::Call));
     let names = alarm.about.iter().enumerate().map(|(at, id)| {
@@ -216,7 +215,7 @@ fn names(look: &ViewContext<'_>, alarm: &Alarm) -> Vec<String> {
     names.collect()
 }
 
-/// The agents of a queue who are on pause, each with the reason and its time.
+/// A queue's paused agents, each with the reason and duration.
 fn pauses(look: &ViewContext<'_>, queue: Option<&String>) -> String {
     let agents = look.model.agents.iter();
     let paused = agents.filter(|agent| {
@@ -231,7 +230,7 @@ fn pauses(look: &ViewContext<'_>, queue: Option<&String>) -> String {
     paused.collect::<Vec<_>>().join(", ")
 }
 
-/// The fault, and the next step, in the language of the user.
+/// The localised description and next step.
 fn sentences(look: &ViewContext<'_>, alarm: &Alarm) -> (String, String) {
     let queue = alarm.about.first().and_then(|name| look.model.queue(name));
     let values = [
@@ -246,7 +245,7 @@ fn sentences(look: &ViewContext<'_>, alarm: &Alarm) -> (String, String) {
         None => english.to_owned(),
     };
     let next = own(&format!("{} next", alarm.code), next_step(alarm));
-    // Some are said in other words when they are critical.
+    // Some alarms have a separate translation for critical severity.
     let key = format!("{} {}", alarm.code, alarm.severity);
     let key = if look.words.find(&key).is_some() { key } else { alarm.code.clone() };
     let what = own(&key, &alarm.what);
@@ -259,7 +258,7 @@ fn sentences(look: &ViewContext<'_>, alarm: &Alarm) -> (String, String) {
     }
 }
 
-/// The alarm with this id. After several were put together, or taken apart, it is the one about the same thing.
+/// Finds an alarm by id. If alarms were merged or split, falls back to the one with the same code and entity.
 fn found<'a>(look: &ViewContext<'a>, wanted: &str) -> Option<&'a Alarm> {
     let alarms = &look.model.board.alarms;
     let (code, about) = wanted.split_once(' ').unwrap_or((wanted, ""));
@@ -271,7 +270,7 @@ fn found<'a>(look: &ViewContext<'a>, wanted: &str) -> Option<&'a Alarm> {
     own.or_else(|| alarms.iter().find(is_same))
 }
 
-/// Says that an alarm is over. The line leads to the thing that it was about.
+/// The "alarm cleared" line, which links to the alarm's entity.
 fn over(look: &ViewContext<'_>, wanted: &str) -> Line {
     let (code, about) = wanted.split_once(' ').unwrap_or((wanted, ""));
     let Some(kind) = kind(code).filter(|_| !about.is_empty()) else {
@@ -314,7 +313,7 @@ pub fn detail(look: &ViewContext<'_>, wanted: &str) -> Vec<Line> {
     lines
 }
 
-/// The kind of thing that an alarm with this code is about, so that it can be opened from there.
+/// The kind of entity that an alarm code refers to, so that the alarm can link to it.
 fn kind(code: &str) -> Option<TargetKind> {
     match code {
         "SW0619" | "SW0624" | "SW1223" => Some(TargetKind::Queue),

@@ -1,5 +1,5 @@
-//! One live call: first the people, where they are and for how long; then the last contacts with the customer; and below
-//! that what technicians need.
+//! Detail page of a live call: parties, state and duration, then the customer's recent interactions, then technical
+//! details.
 
 use strowger_api::{Call, Leg, Quality};
 
@@ -11,9 +11,9 @@ use crate::console::target::TargetKind;
 use crate::console::words::english;
 use crate::text;
 
-/// Below this score many people are dissatisfied (ITU-T G.109).
+/// Below this MOS, many users are dissatisfied (ITU-T G.109).
 const MOS_BAD: f64 = 3.6;
-/// Earlier contacts that are shown; the customer's card has the others.
+/// Recent interactions shown; the customer page has the rest.
 const CONTACTS: usize = 5;
 
 pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
@@ -33,7 +33,7 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     lines
 }
 
-/// The people in a call: who they are, what happens there, and for how long.
+/// A call's parties, state and duration.
 pub fn party_lines(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(call) = look.model.call(id) else {
         return Vec::new();

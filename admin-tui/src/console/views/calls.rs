@@ -1,4 +1,4 @@
-//! Live calls: those that look stuck, and the list.
+//! Live calls: the stuck calls pane and the full list.
 
 use strowger_api::{AgentParty, Call};
 
@@ -24,7 +24,7 @@ pub static COLUMNS: [Column; 9] = [
     left("NODE", 6),
 ];
 
-/// Calls without sound, or with somebody on hold for long.
+/// Calls with no audio, or on hold for too long.
 pub fn stuck(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.board.stuck.iter().map(|call| {
         let party = call.party.as_deref().unwrap_or_default();
@@ -70,7 +70,7 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
             text_cell(number),
             optional_text_cell(call.node.as_deref()),
         ];
-        // Numbers and ids are found as well as names.
+        // Let the filter match numbers and ids as well as names.
         let agent = call.agent.as_deref().unwrap_or_default();
         let now = call.now_from.iter().chain(&call.now_to);
         let now: Vec<&str> = now.map(|now| now.number.as_str()).collect();
@@ -80,14 +80,13 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
     Grid::new(&COLUMNS, rows.collect(), look.words)
 }
 
-/// The number outside: that of the caller, unless a phone of the house calls.
+/// The external party's number: the callee on outbound calls, otherwise the caller.
 pub(super) fn external_number(call: &Call) -> &str {
     let (now, first) = if call.calls_out { (&call.now_to, &call.to) } else { (&call.now_from, &call.from) };
     now.as_ref().map_or(first.as_str(), |now| now.number.as_str())
 }
 
-/// The two ends of a call as people call them: the caller, and the agent, or else the party that was called. A party
-/// that has taken the place of one of these is named instead.
+/// Display names of the caller and of the agent or callee. If a party has been replaced, the current one is named.
 fn ends(call: &Call, label: impl FnOnce(&String) -> String) -> (String, String) {
     let from = outsider(call.from_name.as_deref(), &call.from);
     let to = match &call.agent {
@@ -103,7 +102,7 @@ pub fn caller(model: &Model, id: &str) -> Option<String> {
     parties(model, id).map(|(caller, _)| caller)
 }
 
-/// A call as a question names it: by the caller, and the agent if there is one.
+/// A call's display name: the caller, and the agent if there is one.
 pub fn name(model: &Model, id: &str) -> Option<String> {
     let (caller, other) = parties(model, id)?;
     Some(match other {
@@ -119,7 +118,7 @@ fn parties(model: &Model, id: &str) -> Option<(String, Option<String>)> {
     let stuck = stuck.map(|one| (&one.call, &one.name, &one.from, one.agent.as_ref()));
     let mut known = callers.chain(stuck);
     let label = |agent: &String| short_name(model, agent);
-    // The board names the first caller, who may have left.
+    // The dashboard names the original caller, who may have left the call.
     let has_left = model.call(id).is_some_and(|call| call.now_from.is_some());
     if let Some((_, name, from, agent)) = known.find(|(call, ..)| *call == id && !has_left) {
         return Some((outsider(name.as_deref(), from), agent.map(label)));
@@ -128,7 +127,7 @@ fn parties(model: &Model, id: &str) -> Option<(String, Option<String>)> {
     Some((from, Some(to)))
 }
 
-/// The position in the queue, or the parking place.
+/// The queue position or parking slot.
 pub(super) fn position_cell(call: &Call) -> Cell {
     match &call.parked_at {
         Some(place) => text_cell(place),
@@ -136,7 +135,7 @@ pub(super) fn position_cell(call: &Call) -> Cell {
     }
 }
 
-/// The state of a call, unless a party is not heard: then that is what matters.
+/// The call's state; missing audio takes precedence.
 fn state(look: &ViewContext<'_>, call: &Call) -> Cell {
     let (from, to) = (&call.sound.no_sound_from, &call.sound.no_sound_to);
     if from.is_empty() && to.is_empty() {

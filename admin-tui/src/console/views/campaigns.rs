@@ -1,4 +1,4 @@
-//! Campaigns: how far they are and why one stands still, their tasks, and a dry run of their rules.
+//! Campaigns: progress, the reason for a stall, tasks and rule dry runs.
 
 use strowger_api::{Campaign, Task, TaskAttempt};
 
@@ -13,7 +13,7 @@ use crate::console::view::View;
 use crate::console::words::english;
 use crate::text;
 
-/// The code of the alarm that nobody calls for a campaign.
+/// Alarm code: no agents are dialling for a campaign.
 pub const CAMPAIGN_IDLE: &str = "SW0702";
 
 pub static COLUMNS: [Column; 10] = [
@@ -29,7 +29,7 @@ pub static COLUMNS: [Column; 10] = [
     left("HOURS", 8),
 ];
 
-/// Campaigns in the order of the site.
+/// Campaigns in configuration order.
 pub fn grid(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.campaigns.iter().map(|campaign| {
         let cells = vec![
@@ -53,12 +53,12 @@ fn title(campaign: &Campaign) -> &str {
     text::non_empty(&campaign.title).unwrap_or(&campaign.name)
 }
 
-/// True if customers may be called, and no agent is at work who could.
+/// True if tasks are callable but no eligible agent is signed in.
 fn stands_still(campaign: &Campaign) -> bool {
     campaign.left > campaign.later && campaign.held_up.as_deref() == Some("nobody_at_work")
 }
 
-/// The calls of today, and how many there may be.
+/// Today's calls and the daily limit.
 fn today(campaign: &Campaign) -> Cell {
     match campaign.calls_per_day {
         Some(most) => {
@@ -69,7 +69,7 @@ fn today(campaign: &Campaign) -> Cell {
     }
 }
 
-/// Whether customers are called; and if not, why.
+/// Whether the campaign is dialling, and if not, why.
 fn state(look: &ViewContext<'_>, campaign: &Campaign) -> Cell {
     let has_calls = campaign.calls_per_day.is_none_or(|most| campaign.calls_today < most);
     let word = |word: &str| cell(&look.scoped_state_label("campaign", word));
@@ -88,7 +88,7 @@ fn state(look: &ViewContext<'_>, campaign: &Campaign) -> Cell {
     }
 }
 
-/// When customers may be called again.
+/// When the calling hours next open.
 fn opens(look: &ViewContext<'_>, campaign: &Campaign) -> String {
     let next = campaign.hours_change_at.as_deref();
     match next.and_then(|time| look.until(time)) {
@@ -97,7 +97,7 @@ fn opens(look: &ViewContext<'_>, campaign: &Campaign) -> String {
     }
 }
 
-/// A campaign with its figures, each of which leads to its tasks, and the newest tasks.
+/// A campaign's task counts, each linking to its tasks, and the newest tasks.
 pub fn detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
     let Some(campaign) = look.model.campaign(name) else {
         return Vec::new();
@@ -145,7 +145,7 @@ fn hours(look: &ViewContext<'_>, campaign: &Campaign) -> Line {
     look.field("hours", cell(&told)).of(TargetKind::List, View::Hours.title())
 }
 
-/// How far the rule of a campaign has looked at customers.
+/// Progress of the selection rule's latest run.
 fn round(look: &ViewContext<'_>, campaign: &Campaign) -> Option<Line> {
     let round = campaign.round.as_ref()?;
     let values = [
@@ -157,7 +157,7 @@ fn round(look: &ViewContext<'_>, campaign: &Campaign) -> Option<Line> {
     Some(plain(&told))
 }
 
-/// The tasks that were asked for at the path of a thing.
+/// The tasks fetched for `target`.
 fn listed(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
     let Some(page) = look.model.tasks.for_path(&paths::tasks(target)) else {
         return vec![plain(look.translate("loading…"))];
@@ -172,7 +172,7 @@ fn listed(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
     lines
 }
 
-/// A task in a line: its state, who is called, when, by whom and why.
+/// One line per task: state, callee, agent and reason.
 fn line(look: &ViewContext<'_>, task: &Task) -> Line {
     let state = text::fit(&look.scoped_state_label("task", &task.state), 10);
     let who = text::fit(&text::sanitise(&person(task)), 20);
@@ -192,19 +192,19 @@ fn line(look: &ViewContext<'_>, task: &Task) -> Line {
     styled(cell(told.trim_end()).tone(tone)).of(TargetKind::Task, &task.id)
 }
 
-/// The person who is called, by name if it is known.
+/// The callee, by name if known.
 fn person(task: &Task) -> String {
     let lead = task.lead.as_ref().map(|lead| &lead.name).filter(|name| !name.is_empty());
     let name = task.name.as_ref().or(lead).or(task.data.get("name"));
     outsider(name.map(String::as_str), task.data.get("email").unwrap_or(&task.number))
 }
 
-/// A task as a question names it.
+/// A task's display name.
 pub fn task_name(model: &Model, id: &str) -> Option<String> {
     model.find_task(id).map(person)
 }
 
-/// A campaign by its title.
+/// A campaign's display name.
 pub fn name(model: &Model, name: &str) -> Option<String> {
     model.campaign(name).map(|one| title(one).to_owned())
 }
@@ -219,7 +219,7 @@ pub fn tasks(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
     lines
 }
 
-/// A task with the calls that were made for it.
+/// A task with its call attempts.
 pub fn task(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(task) = look.model.task.as_deref().filter(|task| task.id == id) else {
         return Vec::new();
@@ -272,7 +272,7 @@ fn attempt(look: &ViewContext<'_>, attempt: &TaskAttempt) -> Line {
     plain(told.trim_end()).of(TargetKind::Talk, &attempt.call)
 }
 
-/// The customers about whom the rule of a campaign is: who would be called, and why.
+/// The customers matched by a campaign's rule: who would be called, and why.
 pub fn dry_run(look: &ViewContext<'_>, campaign: &str) -> Vec<Line> {
     let trial = &look.model.trial;
     if trial.campaign != campaign {

@@ -1,4 +1,4 @@
-//! The card of a customer: the offer, segments, values and fields; then cases, records, contacts and changes.
+//! The customer page: offer, segments, scores and fields, then cases, records, interactions and change history.
 
 use strowger_api::{ComputedProfile, Interaction};
 
@@ -46,7 +46,7 @@ pub fn card(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     lines
 }
 
-/// The offer for the customer, and questions about key fields that are missing or have to be confirmed.
+/// The customer's offer, and questions for key fields that are missing or unconfirmed.
 fn advice(look: &ViewContext<'_>, standing: &ComputedProfile) -> Vec<Line> {
     let mut lines = Vec::new();
     if let Some(offer) = &standing.offer {
@@ -67,7 +67,7 @@ fn advice(look: &ViewContext<'_>, standing: &ComputedProfile) -> Vec<Line> {
     lines
 }
 
-/// Segments and values of the customer.
+/// The customer's segments and scores.
 fn worth(look: &ViewContext<'_>, standing: &ComputedProfile) -> Vec<Line> {
     let mut lines = Vec::new();
     if !standing.segments.is_empty() {
@@ -83,7 +83,7 @@ fn worth(look: &ViewContext<'_>, standing: &ComputedProfile) -> Vec<Line> {
     lines
 }
 
-/// The records of a kind, each in a line with its fields in the order of the site.
+/// One line per record of a kind, with fields in configuration order.
 fn records(of_kind: &CustomerRecords) -> Vec<Line> {
     let kind = &of_kind.kind;
     if of_kind.records.is_empty() {
@@ -99,7 +99,7 @@ fn records(of_kind: &CustomerRecords) -> Vec<Line> {
     lines
 }
 
-/// An earlier contact, with what the agent has written.
+/// A past interaction, with the agent's notes.
 pub(super) fn contact(look: &ViewContext<'_>, contact: &Interaction) -> Vec<Line> {
     let result = text::fit(&look.display_state(&contact.disposition), 12);
     let talk = text::fit_right(&text::duration(contact.talk_ms), 8);

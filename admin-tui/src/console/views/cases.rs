@@ -1,4 +1,4 @@
-//! Cases: the list with those that are overdue first, one case with its notes, and what makes people call.
+//! Cases: the list with overdue ones first, the detail page, and call reasons.
 
 use strowger_api::{Case, CaseCount, PastVersion, Timestamp};
 
@@ -12,7 +12,7 @@ use crate::console::target::{Target, TargetKind};
 use crate::console::words::Translations;
 use crate::{limits, text};
 
-/// A date that comes sooner stands out.
+/// Deadlines closer than this are highlighted.
 const SOON_MS: u64 = 86_400_000;
 
 pub static COLUMNS: [Column; 7] = [
@@ -25,7 +25,6 @@ pub static COLUMNS: [Column; 7] = [
     left("SUBJECT", 12),
 ];
 
-/// Columns of the counts.
 pub static CAUSES: [Column; 6] = [
     left("REASON", 18),
     left("CATEGORY", 7),
@@ -35,7 +34,7 @@ pub static CAUSES: [Column; 6] = [
     right("OVERDUE", 7),
 ];
 
-/// Cases in the order of the exchange: those with the earliest dates first.
+/// Cases in server order: earliest deadline first.
 pub fn grid(look: &ViewContext<'_>, filter: &str) -> Grid {
     let page = &look.model.cases;
     let rows = page.cases.iter().map(|case| {
@@ -48,7 +47,7 @@ pub fn grid(look: &ViewContext<'_>, filter: &str) -> Grid {
             ranked_cell(look.since(&case.opened_at), |ms| look.format_duration(ms)),
             optional_text_cell(text::non_empty(&case.subject)),
         ];
-        // The filter also finds a case by its kind, its product, and the ids of people.
+        // The filter also matches the case's kind, fields, customer, owner and callback number.
         let people = [case.customer.as_deref(), case.owner.as_deref(), case.call_back_to.as_deref()];
         let people = people.into_iter().flatten();
         let fields = case.fields.values().map(String::as_str);
@@ -60,23 +59,23 @@ pub fn grid(look: &ViewContext<'_>, filter: &str) -> Grid {
     grid.filtered(filter).truncated(page.next.is_some())
 }
 
-/// The person who waits, by name if it is known.
+/// The case's customer, by name if known.
 fn customer(case: &Case) -> String {
     let number = case.call_back_to.as_deref().or(case.customer.as_deref());
     outsider(case.name.as_deref(), number.unwrap_or("-"))
 }
 
-/// True if a case should have been closed already, or its customer called.
+/// True if an open case is past its due date or callback time.
 fn is_late(look: &ViewContext<'_>, case: &Case) -> bool {
     let has_passed = |time: &Timestamp| look.since(time).is_some_and(|late| late > 0);
     let is_late = case.due_at.iter().chain(&case.call_back_at).any(has_passed);
     case.state != "closed" && (case.overdue || is_late)
 }
 
-/// The date that matters next: that of the case, or that of a promised call before it.
+/// The next deadline: the due date, or the callback time if that is earlier.
 fn next_date(look: &ViewContext<'_>, case: &Case) -> Cell {
     let (due, call) = (case.due_at.as_deref(), case.call_back_at.as_deref());
-    // Times in UTC are in the order of their texts.
+    // UTC timestamps sort lexicographically.
     let is_call = call.is_some_and(|call| due.is_none_or(|due| call < due));
     let Some(time) = (if is_call { call } else { due }) else {
         return optional_text_cell(None);
@@ -108,7 +107,7 @@ fn owner(look: &ViewContext<'_>, case: &Case) -> Cell {
     }
 }
 
-/// The owner of a case as people read it: an agent by name, `team:service` as team service.
+/// A case owner's display name: an agent by name, `team:service` as "team service".
 pub fn owner_label(model: &Model, words: &Translations, owner: &str) -> String {
     let label = match owner.split_once(':') {
         Some(("agent", id)) => short_name(model, id),
@@ -119,13 +118,13 @@ pub fn owner_label(model: &Model, words: &Translations, owner: &str) -> String {
     text::sanitise(&label).into_owned()
 }
 
-/// A case as a question names it.
+/// A case's display name.
 pub fn name(model: &Model, id: &str) -> Option<String> {
     let case = model.find_case(id)?;
     Some(format!("{} ({})", customer(case), case.title))
 }
 
-/// Open or closed, or waiting for somebody else than its owner.
+/// Open, closed, or waiting on someone other than the owner.
 fn state(look: &ViewContext<'_>, case: &Case) -> Cell {
     let tone = match case.state.as_str() {
         "closed" => Tone::Dim,
@@ -135,7 +134,7 @@ fn state(look: &ViewContext<'_>, case: &Case) -> Cell {
     cell(&look.scoped_state_label("case", &case.state)).tone(tone)
 }
 
-/// A line with a case of a customer, which can be opened.
+/// A one-line summary that links to the case.
 pub fn line(look: &ViewContext<'_>, case: &Case) -> Line {
     let date = if case.state == "closed" { state(look, case) } else { next_date(look, case) };
     let (kind, told) = (text::fit(&text::sanitise(&case.title), 12), &date.text);
@@ -189,7 +188,7 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     lines
 }
 
-/// The fields of a case, by the names that the site gives them.
+/// A case's fields, with their configured titles.
 fn fields(look: &ViewContext<'_>, case: &Case) -> Vec<Line> {
     let mut kinds = look.model.case_kinds.iter();
     let kind = kinds.find(|kind| kind.name == case.kind);
@@ -210,7 +209,7 @@ pub fn indented(long: &str) -> Vec<Line> {
     lines.map(|line| plain(&format!("    {line}"))).collect()
 }
 
-/// The changes of a customer or case, newest first.
+/// Change history of a customer or case, newest first.
 pub fn changes(look: &ViewContext<'_>, versions: Option<&Vec<PastVersion>>) -> Vec<Line> {
     let versions = versions.map_or(&[][..], Vec::as_slice);
     if versions.is_empty() {
@@ -229,7 +228,7 @@ pub fn changes(look: &ViewContext<'_>, versions: Option<&Vec<PastVersion>>) -> V
     lines
 }
 
-/// Cases of the last 30 days: those of each kind, and those about each product.
+/// Case counts for the last 30 days, by kind and by product.
 pub fn causes(look: &ViewContext<'_>) -> Grid {
     let causes = &look.model.causes;
     let count_row = |count: &CaseCount, what: &str, none: &str| {

@@ -143,7 +143,7 @@ pub fn name(model: &Model, id: &str) -> Option<String> {
     known.find(|one| one.id == id).map(party).or(problem.map(|problem| problem.address.clone()))
 }
 
-/// Who has a conversation, or why it waits.
+/// The assigned agent, or the wait reason.
 fn state(look: &ViewContext<'_>, conversation: &Conversation) -> Cell {
     let agent = conversation.agent.as_ref().or(conversation.owner.as_ref());
     let agent = agent.map(|id| short_name(look.model, id)).unwrap_or_else(|| "-".to_owned());

@@ -1,4 +1,4 @@
-//! People outside: callers who gave up, callbacks, and the search for anyone.
+//! Abandoned callers, callbacks and the global search.
 
 use strowger_api::{AbandonedCaller, Customer};
 
@@ -21,7 +21,6 @@ pub static UNREACHED: [Column; 6] = [
 pub static CALLBACKS: [Column; 6] =
     [left("CUSTOMER", 14), left("QUEUE", 8), left("STATE", 9), right("AGE", 9), right("ATTEMPTS", 8), left("AGENT", 8)];
 
-/// Columns of the search.
 pub static ANYONE: [Column; 4] = [left("NAME", 16), left("CATEGORY", 9), left("NUMBER", 14), left("STATUS", 10)];
 
 pub fn abandoned(look: &ViewContext<'_>) -> Grid {
@@ -39,7 +38,7 @@ pub fn abandoned(look: &ViewContext<'_>) -> Grid {
     Grid::new(&UNREACHED, rows.collect(), look.words)
 }
 
-/// The steps that are taken about a caller already.
+/// Any follow-up already in progress for a caller.
 fn present(look: &ViewContext<'_>, caller: &AbandonedCaller) -> Cell {
     match caller.live.as_deref() {
         Some("waits") => text_cell(look.translate("back in queue")).tone(Tone::Warn),
@@ -103,7 +102,7 @@ pub fn callback_detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     ]
 }
 
-/// Somebody outside as a question names them.
+/// The display name of an abandoned caller, callback or customer.
 pub fn name(model: &Model, target: &Target) -> Option<String> {
     let id = target.id.as_str();
     match target.kind {
@@ -119,8 +118,8 @@ pub fn name(model: &Model, target: &Target) -> Option<String> {
     }
 }
 
-/// Agents, queues, live calls and customers that fit what is typed. Customers are looked for by the exchange:
-/// by the beginnings of words of their name, by number or by id.
+/// Agents, queues, live calls and customers that match `filter`. Customers are searched on the server, by name prefix,
+/// number or id.
 pub fn global_search(look: &ViewContext<'_>, filter: &str) -> Grid {
     if filter.trim().is_empty() {
         return Grid::new(&ANYONE, Vec::new(), look.words);

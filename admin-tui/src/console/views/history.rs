@@ -1,4 +1,4 @@
-//! The call history. The cluster does the searching, so it finds more than the rows on the screen.
+//! Call history. The search runs on the server, so it covers more than the loaded rows.
 
 use strowger_api::{Cdr, CdrPage};
 

@@ -1,4 +1,4 @@
-//! Registered phones and opening hours.
+//! Registered phones and business hours.
 
 use strowger_api::{Hours, Registration, Timestamp};
 
@@ -41,7 +41,7 @@ pub fn phone(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     ]
 }
 
-/// The extension comes first: commands need it.
+/// A phone's row id. The extension comes first because commands parse it out.
 fn key(phone: &Registration) -> String {
     format!("{} {}", phone.extension, phone.contact)
 }
@@ -64,7 +64,7 @@ pub fn hours(look: &ViewContext<'_>) -> Grid {
     Grid::new(&HOURS, rows.collect(), look.words)
 }
 
-/// In other languages, hours that are open and a row that is opened need different words.
+/// Uses distinct keys, because "open" as a state and as a verb translate differently.
 fn state(hours: &Hours) -> &'static str {
     if hours.state == "open" { english("open now") } else { english("closed now") }
 }

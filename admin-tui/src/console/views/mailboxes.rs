@@ -9,7 +9,7 @@ use crate::text;
 
 pub static COLUMNS: [Column; 4] = [left("MAILBOX", 12), left("TYPE", 9), right("NEW", 7), right("OLD", 5)];
 
-/// Mailboxes, those with unheard messages first.
+/// Mailboxes, those with new messages first.
 pub fn grid(look: &ViewContext<'_>) -> Grid {
     let mut mailboxes: Vec<_> = look.model.mailboxes.iter().collect();
     mailboxes.sort_by_key(|one| one.new == 0);
@@ -26,7 +26,7 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
     Grid::new(&COLUMNS, rows.collect(), look.words)
 }
 
-/// The messages of a mailbox, the unheard ones first.
+/// A mailbox's messages, new ones first.
 pub fn detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
     let mut lines = vec![heading(name)];
     let messages = look.model.messages.iter().filter(|one| one.mailbox == name);
@@ -61,7 +61,7 @@ pub fn detail(look: &ViewContext<'_>, name: &str) -> Vec<Line> {
     lines
 }
 
-/// True if this is the greeting that the owner of a mailbox has spoken.
+/// True if `id` is a mailbox's recorded greeting.
 pub fn is_greeting(model: &Model, id: &str) -> bool {
     let mut mailboxes = model.mailboxes.iter();
     mailboxes.any(|one| {

@@ -1,5 +1,4 @@
-//! The content of each list, and of each thing that is opened. This module neither draws nor sends
-//! requests.
+//! The content of lists and detail pages. This module neither draws nor sends requests.
 
 mod adherence;
 mod agents;
@@ -42,7 +41,6 @@ use crate::text;
 
 #[derive(Clone, Copy, Debug)]
 pub struct ViewContext<'a> {
-    /// The latest answers of the exchange.
     pub model: &'a Model,
     pub words: &'a Translations,
     pub now: Instant,
@@ -89,12 +87,12 @@ impl ViewContext<'_> {
         self.model.since_ms(time, self.now)
     }
 
-    /// Milliseconds until a time; `None` once it has come.
+    /// Milliseconds until a time; `None` once it has passed.
     pub fn until(&self, time: &str) -> Option<u64> {
         self.model.until_ms(time, self.now)
     }
 
-    /// A length of time that may be hours or days.
+    /// Formats a duration coarsely, in minutes, hours or days.
     pub fn format_duration(&self, ms: u64) -> String {
         let (text, count) = match ms / 60_000 {
             minutes @ 0..60 => (english("{n} min"), minutes),
@@ -104,8 +102,8 @@ impl ViewContext<'_> {
         self.format(text, &[("n", count)])
     }
 
-    /// The word for the state of a case, a campaign or a task. Other languages have it as `case open`, for example,
-    /// since such a word means something else elsewhere.
+    /// The label of a case, campaign or task state. Translation keys are scoped, such as `case open`, because the bare
+    /// word translates differently elsewhere.
     pub fn scoped_state_label(&self, of: &str, state: &str) -> String {
         text::sanitise(state_label(self.words, of, state)).into_owned()
     }
@@ -122,7 +120,7 @@ impl ViewContext<'_> {
         }
     }
 
-    /// A state as people read it: `wrap_up` becomes wrap-up, and `bridged` talking.
+    /// A state's display label: `wrap_up` becomes wrap-up, and `bridged` becomes talking.
     pub fn display_state(&self, state: &str) -> String {
         let state = state.replace('_', "-");
         let english = match state.as_str() {
@@ -178,7 +176,7 @@ pub enum LineStyle {
 #[derive(Clone, Debug)]
 pub struct Line {
     pub shape: LineStyle,
-    /// The thing that it stands for, if it is another one than the one that is open.
+    /// The target that this line links to, if it is not the open one.
     pub target: Option<Target>,
 }
 
@@ -227,7 +225,7 @@ fn wrapped_field(name: &str, value: &Cell, width: usize) -> Vec<Line> {
 /// Width of a line of details; longer text continues on the next line.
 const LINE_WIDTH: usize = 56;
 
-/// A list. On the first screen the filter has no effect.
+/// Builds a pane's grid. The overview ignores the filter.
 pub fn grid(part: Pane, look: &ViewContext<'_>, filter: &str) -> Grid {
     let view = match part {
         Pane::Alarms => return alarms::grid(look),
@@ -270,7 +268,7 @@ pub fn grid(part: Pane, look: &ViewContext<'_>, filter: &str) -> Grid {
     grid.filtered(filter)
 }
 
-/// The headings of all lists: they have translations.
+/// All column headings, for checking their translations.
 #[cfg(test)]
 pub fn all_headings() -> impl Iterator<Item = &'static str> {
     let all: [&'static [super::grid::Column]; 29] = [
@@ -308,7 +306,7 @@ pub fn all_headings() -> impl Iterator<Item = &'static str> {
     heads.filter(|head| !head.is_empty())
 }
 
-/// The topic from which a thing of this kind is known.
+/// The topic that provides the details of this target kind.
 pub fn main_topic(kind: TargetKind) -> Option<Topic> {
     match kind {
         TargetKind::Call => Some(Topic::Calls),
@@ -324,7 +322,7 @@ pub fn main_topic(kind: TargetKind) -> Option<Topic> {
         TargetKind::Task => Some(Topic::Task),
         TargetKind::Trial => Some(Topic::Trial),
         TargetKind::Step | TargetKind::Segment => Some(Topic::Steps),
-        // They are parts of lists that the screen has anyway, or have other ways to say that they are gone.
+        // These come from lists that are already loaded, or detect their removal in another way.
         TargetKind::Alarm
         | TargetKind::Queue
         | TargetKind::Agent
@@ -346,14 +344,14 @@ pub fn main_topic(kind: TargetKind) -> Option<Topic> {
     }
 }
 
-/// The lines of a thing that is open. There is at least one.
+/// The lines of a detail page; never empty.
 pub fn detail(target: &Target, look: &ViewContext<'_>) -> Vec<Line> {
     let lines = known(target, look);
     if !lines.is_empty() {
         return lines;
     }
     let is_coming = main_topic(target.kind).is_some_and(|topic| {
-        // If a single thing is gone, the exchange says so.
+        // For a single object that no longer exists, the server returns an error.
         Topic::OF_ONE.contains(&topic) || look.model.books.age(topic, look.now).is_none()
     });
     if is_coming {
@@ -363,9 +361,9 @@ pub fn detail(target: &Target, look: &ViewContext<'_>) -> Vec<Line> {
     vec![plain(&look.format("{thing} no longer exists", &values))]
 }
 
-/// The lines of a thing about which the exchange tells nothing, or nothing more, for this reason.
+/// The detail page of a target whose request was rejected: any cached details, then `reason`.
 pub fn rejection_lines(target: &Target, look: &ViewContext<'_>, why: &str) -> Vec<Line> {
-    // A call that goes on has no record yet.
+    // A call in progress has no CDR yet.
     if target.kind == TargetKind::Talk && look.model.call(&target.id).is_some() {
         return vec![plain(look.translate("call in progress")).of(TargetKind::Call, &target.id)];
     }
@@ -374,7 +372,7 @@ pub fn rejection_lines(target: &Target, look: &ViewContext<'_>, why: &str) -> Ve
     lines
 }
 
-/// The lines with everything that is known about a thing; none if that is nothing.
+/// The details available for a target; empty if there are none.
 fn known(target: &Target, look: &ViewContext<'_>) -> Vec<Line> {
     let id = target.id.as_str();
     match target.kind {
@@ -448,7 +446,7 @@ fn short_name(model: &Model, id: &str) -> String {
     short_label(model, id, name)
 }
 
-/// An agent by name; also by extension if another one has the same name.
+/// An agent's name, plus the extension if the name is ambiguous.
 fn short_label(model: &Model, id: &str, name: Option<&str>) -> String {
     let Some(name) = name.filter(|name| !name.is_empty()) else {
         return id.to_owned();
@@ -461,7 +459,7 @@ fn short_label(model: &Model, id: &str, name: Option<&str>) -> String {
     format!("{name} {}", own.unwrap_or(id))
 }
 
-/// The short labels of all agents by id: a list with many of them would look through all for each.
+/// All agents' short labels by id. Calling [`short_label`] per row would be quadratic.
 fn short_labels(model: &Model) -> HashMap<&str, String> {
     let mut numbers: HashMap<&str, u32> = HashMap::new();
     for name in model.agents.iter().filter_map(|one| one.name.as_deref()) {
@@ -479,18 +477,18 @@ fn short_labels(model: &Model) -> HashMap<&str, String> {
     labels.collect()
 }
 
-/// A person outside by name, or else by number.
+/// An external party's name, or else the number.
 fn outsider(name: Option<&str>, number: &str) -> String {
     name.and_then(text::non_empty).unwrap_or(number).to_owned()
 }
 
-/// The same with a star if the customer has a tier.
+/// Like [`party_label`], with a star if the customer has a tier.
 fn starred(tier: Option<&String>, name: Option<&str>, number: &str) -> String {
     let star = if tier.is_some() { "★" } else { "" };
     format!("{star}{}", outsider(name, number))
 }
 
-/// A thing as a question names it: people do not know ids of calls.
+/// A target's display name for prompts, since users do not know call ids.
 pub fn target_name(model: &Model, target: &Target) -> String {
     let id = target.id.as_str();
     let known = match target.kind {
@@ -509,7 +507,7 @@ pub fn target_name(model: &Model, target: &Target) -> String {
             let message = model.messages.iter().find(|one| one.id == id);
             message.map(|one| one.from.clone())
         }
-        // The row of a phone has its address, too.
+        // A phone's id also contains its contact address.
         TargetKind::Phone => id.split(' ').next().map(str::to_owned),
         TargetKind::Alarm
         | TargetKind::Queue
@@ -530,7 +528,7 @@ pub fn target_name(model: &Model, target: &Target) -> String {
     text::sanitise(&known.unwrap_or_else(|| id.to_owned())).into_owned()
 }
 
-/// A thing as the way to it names it.
+/// A target's label in the breadcrumb trail.
 pub fn breadcrumb(model: &Model, words: &Translations, target: &Target) -> String {
     match target.kind {
         TargetKind::Ladder if target.id.contains('#') => words.translate("full text").to_owned(),
@@ -557,7 +555,7 @@ pub fn agent_tone(state: &str) -> Tone {
     }
 }
 
-/// Thousandths as whole per cent. It is never rounded up: 79.9 is not 80.
+/// Formats permille as a whole percentage, rounding down so that 79.9 does not show as 80.
 pub fn percent(permille: u64) -> String {
     format!("{}%", permille / 10)
 }

@@ -1,4 +1,4 @@
-//! Nodes with their state and their progress in the log.
+//! Nodes with their state, Raft log progress and resource gauges.
 
 use strowger_api::Node;
 
@@ -62,7 +62,7 @@ fn short_version(version: &str) -> &str {
 pub struct Gauge {
     /// The resource.
     pub name: String,
-    /// The share in use, if known.
+    /// The fraction in use, if known.
     pub permille: Option<u64>,
     pub text: String,
 }
@@ -79,7 +79,7 @@ impl Gauge {
     }
 }
 
-/// A node's gauges. The last one is the first to go on a small screen.
+/// A node's gauges. A small screen drops them from the end.
 pub fn gauges(look: &ViewContext<'_>, node: &Node) -> [Gauge; 7] {
     let usage = &node.usage;
     let latency = |us: Option<u64>, full_ms: u64| us.map(|us| (us / full_ms, format!("{:.1} ms", us as f64 / 1_000.0)));
@@ -106,7 +106,7 @@ pub fn gauges(look: &ViewContext<'_>, node: &Node) -> [Gauge; 7] {
     })
 }
 
-/// The share in use, and its reading.
+/// The fraction in use, and its reading.
 fn space(used: Option<u64>, total: Option<u64>) -> Option<(u64, String)> {
     let share = used?.saturating_mul(1_000).checked_div(total?)?;
     let [used, total] = [used?, total?].map(|bytes| bytes as f64 / f64::from(1_u32 << 30));

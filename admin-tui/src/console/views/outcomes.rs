@@ -1,4 +1,4 @@
-//! How the talks of a queue or an agent have ended today, and the calls behind each outcome.
+//! Today's call outcomes for a queue or agent, and the calls behind each.
 
 use strowger_api::OutcomeCount;
 
@@ -8,7 +8,7 @@ use crate::console::paths;
 use crate::console::target::{Target, TargetKind};
 use crate::{limits, text};
 
-/// The outcomes of today, each of which leads to its calls; nothing if there are none.
+/// Today's outcomes, each linking to its calls; empty if there are none.
 pub fn today(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
     let path = paths::outcomes(target);
     let told = path.and_then(|path| look.model.outcomes.for_path(&path));
@@ -31,12 +31,12 @@ pub fn today(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
     lines
 }
 
-/// The outcome of some calls, by the id of their list.
+/// Extracts the outcome from an outcome-calls target id.
 pub fn name(id: &str) -> &str {
     id.rsplit('\t').next().unwrap_or_default()
 }
 
-/// The calls with an outcome, the newest first.
+/// The calls with an outcome, newest first.
 pub fn outcome_calls(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
     let mut lines = vec![heading(name(&target.id))];
     let Some(talks) = look.model.talks.for_path(&paths::outcome_calls(target)) else {

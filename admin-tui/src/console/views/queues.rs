@@ -1,5 +1,4 @@
-//! Queues: those of the first screen with the next callers, the list, and one queue with its callers and
-//! agents.
+//! Queues: the overview pane with the next callers, the full list, and the detail page.
 
 use strowger_api::{BoardCaller, BoardQueue, BoardService};
 
@@ -13,7 +12,7 @@ use crate::console::grid::{
 use crate::console::target::{Target, TargetKind};
 use crate::text;
 
-/// Columns on the first screen.
+/// Columns on the overview.
 pub static BOARD: [Column; 9] = [
     left("QUEUE", 8),
     right("WAIT", 4),
@@ -42,14 +41,14 @@ pub static COLUMNS: [Column; 11] = [
 
 pub static CALLERS: [Column; 4] = [right("#", 1), left("CALLER", 16), right("WAITED", 6), left("WAIT REASON", 18)];
 
-/// Queues on the first screen, the one in most danger first.
+/// The overview's queues, worst first.
 pub fn board(look: &ViewContext<'_>) -> Grid {
     let queues = look.model.board.queues.iter();
     let rows = queues.map(|queue| queue_row(look, queue));
     Grid::new(&BOARD, rows.collect(), look.words)
 }
 
-/// The list: the same with ASA and AHT.
+/// The full list, which adds ASA and AHT.
 pub fn grid(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.board.queues.iter().map(|queue| {
         let (mut row, today) = (queue_row(look, queue), queue.today.as_ref());
@@ -68,7 +67,7 @@ fn queue_row(look: &ViewContext<'_>, queue: &BoardQueue) -> Row {
     row(TargetKind::Queue, &queue.name, cells).urgent(is_urgent)
 }
 
-/// Marks a value that has reached its live threshold, also without colour.
+/// Flags a value that has reached its live threshold, so that it stands out even without colour.
 fn flagged(cell: Cell, queue: &BoardQueue, threshold: &str) -> Cell {
     if !queue.is_breached(threshold) {
         return cell;
@@ -94,7 +93,7 @@ fn present(look: &ViewContext<'_>, queue: &BoardQueue) -> Vec<Cell> {
     ]
 }
 
-/// Service of the last half hour, and who gave up today.
+/// The last half hour's service level, and today's abandons.
 fn recent(queue: &BoardQueue) -> [Cell; 2] {
     let level = queue.half_hour.as_ref().and_then(|one| one.sl_permille);
     let is_below = level.zip(queue.sl_goal_permille).is_some_and(|(level, goal)| level < goal);
@@ -113,7 +112,7 @@ fn level(queue: &BoardQueue, service: &BoardService) -> String {
     format!("{} {share}", queue.sl_formula)
 }
 
-/// The callers who are served next in the queue that the board is about.
+/// The next callers in the dashboard's selected queue.
 pub fn callers(look: &ViewContext<'_>) -> Grid {
     let board = &look.model.board;
     let callers = board.callers.iter().zip(1..);
@@ -148,7 +147,7 @@ fn caller_row(look: &ViewContext<'_>, caller: &BoardCaller, place: u64) -> Row {
     row(TargetKind::Call, &caller.call, cells)
 }
 
-/// Why a caller still waits, and what else a supervisor should know of the caller.
+/// A caller's wait reason, with their tier and earlier abandons.
 fn why(look: &ViewContext<'_>, caller: &BoardCaller) -> String {
     let agent = short_name(look.model, caller.agent.as_deref().unwrap_or_default());
     let state = look.display_state(caller.agent_state.as_deref().unwrap_or_default());
@@ -171,7 +170,7 @@ fn why(look: &ViewContext<'_>, caller: &BoardCaller) -> String {
     text
 }
 
-/// A queue with its callers, agents and figures.
+/// A queue with its callers, agents and statistics.
 pub fn detail(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
     let (board, name) = (&look.model.board, target.id.as_str());
     let Some(queue) = look.model.queue(name) else {
@@ -201,7 +200,7 @@ pub fn detail(look: &ViewContext<'_>, target: &Target) -> Vec<Line> {
     let agents = look.model.agents.iter();
     let agents = agents.filter(|agent| agent.queues.iter().any(|own| own == name));
     let mut agents: Vec<_> = agents.collect();
-    // Those at work first, and of these the free ones.
+    // Ready agents first, signed-out ones last.
     let place = |state: &str| match state {
         "ready" => 0,
         "signed_out" => 2,

@@ -1,4 +1,4 @@
-//! Any list of the API as a table, and any JSON value as a page.
+//! Renders any API list as a table, and any JSON value as a page.
 
 use serde_json::Value;
 
@@ -9,7 +9,7 @@ use crate::console::resource::{catalogue, labels, rows};
 use crate::console::target::TargetKind;
 use crate::{render, text};
 
-/// Lines of a page; a SQL result can have far more.
+/// Maximum lines of a page; a SQL result can have far more.
 const LINES_MAX: usize = 5_000;
 const NAME_WIDTH_MAX: usize = 30;
 
@@ -70,7 +70,7 @@ fn value_cell(look: &ViewContext<'_>, name: &str, value: &Value) -> Cell {
         Value::String(_) => text_cell(labels::value(name, &shown, look.words)),
         Value::Bool(_) => text_cell(look.translate(&shown)),
         Value::Number(number) => {
-            // Maps floats to integers of the same order.
+            // Order-preserving mapping from `f64` to `u64`.
             let bits = number.as_f64().unwrap_or_default().to_bits();
             text_cell(&shown).with_sort_key(if bits >> 63 == 0 { bits | (1 << 63) } else { !bits })
         }

@@ -1,5 +1,4 @@
-//! Customers by the four steps from a name to a sale, and by segment. The two numbers of each row add up to all
-//! customers.
+//! Customer counts by sales funnel stage and by segment. In each row, COUNT and OTHERS add up to all customers.
 
 use strowger_api::{CustomerSegment, CustomerValue, MissingCount, SalesFunnel};
 
@@ -23,7 +22,7 @@ pub static COLUMNS: [Column; 6] = [
     right("DECLINED", 8),
 ];
 
-/// The steps: id, title, and the number of customers.
+/// The funnel stages: id, title and customer count.
 fn steps(steps: &SalesFunnel) -> [(&'static str, &'static str, u64); 5] {
     [
         ("all", english("all customers"), steps.customers),
@@ -34,7 +33,7 @@ fn steps(steps: &SalesFunnel) -> [(&'static str, &'static str, u64); 5] {
     ]
 }
 
-/// The four steps, and below them the segments.
+/// The funnel stages, followed by the segments.
 pub fn grid(look: &ViewContext<'_>) -> Grid {
     let (counts, segments) = (&look.model.steps.steps, &look.model.steps.segments);
     let own = steps(counts).into_iter().map(|(id, title, count)| {
@@ -53,7 +52,7 @@ pub fn grid(look: &ViewContext<'_>) -> Grid {
     Grid::new(&COLUMNS, rows, look.words)
 }
 
-/// So many customers of all, the others, and how offers were answered.
+/// A row's cells: count, share, remainder and offer results.
 fn cells(title: &str, (count, all): (u64, u64), answers: Option<(u64, u64)>) -> Vec<Cell> {
     let share = count.saturating_mul(1_000).checked_div(all);
     vec![
@@ -70,21 +69,21 @@ fn title(segment: &CustomerSegment) -> &str {
     text::non_empty(&segment.title).unwrap_or(&segment.name)
 }
 
-/// A segment by its title.
+/// A segment's display name.
 pub fn name(model: &Model, name: &str) -> Option<String> {
     let mut segments = model.steps.segments.segments.iter();
     let segment = segments.find(|segment| segment.name == name)?;
     Some(title(segment).to_owned())
 }
 
-/// The title of a step, in English.
+/// A stage's English title.
 pub fn step_title(id: &str) -> Option<&'static str> {
     let all = steps(&SalesFunnel::default());
     let mut all = all.into_iter().filter(|(own, ..)| *own == id);
     all.next().map(|(_, title, _)| title)
 }
 
-/// A step: what it counts, and what helps customers to take it.
+/// A stage's counts, and what customers need to reach it.
 pub fn step(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let (counts, segments) = (&look.model.steps.steps, &look.model.steps.segments);
     let mut all = steps(counts).into_iter().filter(|(own, ..)| *own == id);
@@ -120,19 +119,19 @@ pub fn step(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     lines
 }
 
-/// How many customers a key field is about.
+/// A key field with its customer count.
 fn of_field(one: &MissingCount) -> Line {
     let title = text::non_empty(&one.title).unwrap_or(&one.name);
     counted(title, one.customers)
 }
 
-/// A number of customers, and behind it what it counts: a title may be long.
+/// The count comes first because the title may be long.
 fn counted(title: &str, customers: u64) -> Line {
     let count = text::fit_right(&customers.to_string(), 10);
     plain(&format!("{count}  {title}"))
 }
 
-/// Two numbers that add up to all customers.
+/// The count, the remainder and the total.
 fn sum(look: &ViewContext<'_>, count: u64, all: u64) -> [Line; 3] {
     [
         look.field("customers", number_cell(count)),

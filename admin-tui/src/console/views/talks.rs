@@ -12,12 +12,11 @@ use crate::console::target::TargetKind;
 use crate::console::words::english;
 use crate::limits;
 
-/// The code of the alarm that a report is missing.
+/// Alarm code: a report is missing.
 pub const REPORT_MISSING: &str = "SW0674";
-/// The code of the alarm that a company's own system does not take the calls that are written to it.
+/// Alarm code: write-backs to the external CRM are failing.
 pub const CALLS_UNWRITTEN: &str = "SW0665";
 
-/// Columns of the calls that are still to be written.
 pub static UNWRITTEN: [Column; 5] =
     [left("SYSTEM", 10), left("CUSTOMER", 16), right("PENDING", 6), left("AGENT", 10), left("PROBLEM", 20)];
 
@@ -31,7 +30,7 @@ pub static RECORDINGS: [Column; 7] = [
     left("QUEUE", 6),
 ];
 
-/// Calls that are still to be written to a company's own system, the oldest first.
+/// Calls awaiting write-back to the external CRM, oldest first.
 pub fn pending_write_backs(look: &ViewContext<'_>) -> Grid {
     let rows = look.model.unwritten.iter().map(|call| {
         let cells = vec![
@@ -46,8 +45,7 @@ pub fn pending_write_backs(look: &ViewContext<'_>) -> Grid {
     Grid::new(&UNWRITTEN, rows.collect(), look.words)
 }
 
-/// Talks that are recorded, the newest first, with the marks that supervisors have left. Words that callers have
-/// spoken for a flow are left out.
+/// Call recordings with their scores, newest first. Caller input recorded by an IVR flow is excluded.
 pub fn recordings(look: &ViewContext<'_>) -> Grid {
     let all = &look.model.recordings;
     let talks = all.iter().filter(|one| one.answers.is_none());
@@ -72,13 +70,13 @@ pub fn recordings(look: &ViewContext<'_>) -> Grid {
     Grid::new(&RECORDINGS, rows.collect(), look.words).truncated(has_more)
 }
 
-/// A call that is over, with what its agents have written.
+/// A completed call, with the agents' notes.
 pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     let Some(talk) = look.model.talk.as_deref().filter(|talk| talk.call == id) else {
         return Vec::new();
     };
     let mut lines = vec![heading(&name(look.model, id).unwrap_or_default())];
-    // The list of these calls has no room for the whole reason.
+    // The write-back list has no room for the full reason.
     let owed = look.model.unwritten.iter().find(|one| one.call == id);
     let reason = owed.map(|one| alarm_lines(look, CALLS_UNWRITTEN, &one.crm));
     lines.extend(reason.into_iter().flatten());
@@ -126,7 +124,7 @@ pub fn detail(look: &ViewContext<'_>, id: &str) -> Vec<Line> {
     lines
 }
 
-/// A call that is over, by its parties.
+/// A completed call's display name, from its parties.
 pub fn name(model: &Model, id: &str) -> Option<String> {
     let talk = model.cdr(id).map(|talk| {
         let mut agents = model.agents.iter();
@@ -150,7 +148,7 @@ pub(super) fn alarm<'a>(look: &ViewContext<'a>, code: &str, about: &str) -> Opti
     alarms.find(|alarm| alarm.code == code && alarm.about.iter().any(|name| name == about))
 }
 
-/// The whole text of the alarm with this code about something of the site, if there is one.
+/// The full text of the alarm with this code and entity, if there is one.
 pub fn alarm_lines(look: &ViewContext<'_>, code: &str, about: &str) -> Vec<Line> {
     let texts = alarm(look, code, about).map(|one| [&one.what, &one.next]);
     let texts = texts.into_iter().flatten();

@@ -9,9 +9,9 @@ use crate::console::grid::{
 use crate::console::target::TargetKind;
 use crate::text;
 
-/// The alarm of a breached target.
+/// Alarm code: a target is breached.
 pub const TARGET_BREACHED: &str = "SW0880";
-/// The alarm of a canary that was rolled back.
+/// Alarm code: a canary was rolled back.
 pub const CANARY_ROLLED_BACK: &str = "SW0881";
 
 pub static COLUMNS: [Column; 7] = [

@@ -74,7 +74,7 @@ fn state(look: &ViewContext<'_>, trunk: &Trunk) -> Cell {
     })
 }
 
-/// The calls over a trunk now. One without a free channel takes no more.
+/// Active calls, highlighted when all channels are in use.
 fn calls(trunk: &Trunk) -> Cell {
     let is_full = trunk.in_use >= trunk.channels;
     number_cell(trunk.in_use).tone(Tone::Warn.when(is_full))

@@ -1,4 +1,4 @@
-//! A leader's decisions for given system clocks.
+//! Tests how a leader steers cluster time for given system clock errors.
 
 use super::*;
 
@@ -20,7 +20,8 @@ impl Leader {
         Self { clock, elapsed: 0, steps: Vec::new() }
     }
 
-    /// Runs with these errors of the voters' clocks, its own first; other voters are down. Returns the date's error.
+    /// Runs with the given voter clock errors, the leader's first; omitted voters are down. Returns the error of
+    /// cluster time.
     fn run(&mut self, ms: i64, errors: &[i64]) -> i64 {
         let mut now = BootTime::default();
         for _ in 0..ms / 100 {
@@ -95,7 +96,7 @@ fn an_older_level_bridges_only_an_outage() {
 
 #[test]
 fn a_follower_that_applies_a_step_late_counts_each_second_once() {
-    // The step, and how far it moves this node's date. The first is downtime that it has measured itself.
+    // (step, resulting change of this node's time). The first step is downtime that the node has already measured.
     for (offset_ms, moved) in [(40_000, 0), (YEAR, YEAR), (-YEAR, -YEAR)] {
         let clock = Leader::after_outage(0, true).clock;
         let now = BootTime::from_uptime(Duration::from_secs(60));

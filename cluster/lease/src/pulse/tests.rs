@@ -1,4 +1,4 @@
-//! Nodes that exchange pulses on simulated time, one millisecond after the other.
+//! Simulates nodes that exchange heartbeats, in 1 ms steps.
 
 use std::collections::VecDeque;
 
@@ -17,14 +17,14 @@ struct Nodes {
     now: u64,
     voters: BTreeSet<NodeNumber>,
     pulses: BTreeMap<NodeNumber, (IncarnationNumber, HeartbeatTracker)>,
-    /// Pulses under way from one node to another.
+    /// In-flight heartbeats by (sender, receiver).
     ways: BTreeMap<(NodeNumber, NodeNumber), VecDeque<UnderWay>>,
     travel: u64,
-    /// Ways on which nothing arrives for now.
+    /// Links that currently deliver nothing.
     cut: BTreeSet<(NodeNumber, NodeNumber)>,
-    /// Nodes whose process does not run, while their machine answers.
+    /// Nodes whose process is suspended while their host still responds.
     stopped: BTreeSet<NodeNumber>,
-    /// Nodes that the leader grants no lease.
+    /// Nodes to which the leader grants no lease.
     unchecked: BTreeSet<NodeNumber>,
 }
 
@@ -57,7 +57,7 @@ impl Nodes {
         !self.of(node).lease_remaining(at(self.now)).is_zero()
     }
 
-    /// Asks all voters about `node`; true if a majority reports it.
+    /// Polls all voters about `node`; true if a majority reports it.
     fn is_reported(&self, node: NodeNumber) -> bool {
         let hash = VotersHash::from_voters(&self.voters);
         let running = self.voters.difference(&self.stopped);

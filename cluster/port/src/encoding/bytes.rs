@@ -1,5 +1,4 @@
-//! Writes and reads a field of bytes at once: `#[serde(with = "crate::encoding::bytes")]`. Without it
-//! the same is done byte by byte.
+//! Serializes a byte field in bulk rather than byte by byte: `#[serde(with = "crate::encoding::bytes")]`.
 
 use std::fmt;
 
@@ -8,7 +7,7 @@ use serde::{Deserializer, Serializer};
 
 pub fn serialize<W: Serializer>(field: &[u8], writer: W) -> Result<W::Ok, W::Error> {
     if field.is_empty() {
-        // MessagePack has two forms for no bytes. This one was always used.
+        // MessagePack has two encodings of an empty byte string. Existing data uses the empty array.
         return writer.collect_seq(field);
     }
     writer.serialize_bytes(field)

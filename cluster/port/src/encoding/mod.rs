@@ -1,13 +1,12 @@
-//! How records are written: on disk, in the log, and between nodes.
+//! The serialization format on disk, in the log and between nodes.
 //!
-//! The form is MessagePack, with the names of fields and of enum variants. So a record can gain a
-//! field: a reader that does not know the field skips it, and one that misses it takes its default.
-//! Any tool that reads MessagePack can show a record. A few that each registration or call
-//! writes leave out the names of their fields ([`encode_positional`]); every reader takes both forms.
+//! It is MessagePack with field and variant names, so a record can gain fields: readers skip unknown fields and use
+//! defaults for missing ones. Any MessagePack tool can display a record. A few records that are written for every
+//! registration or call omit their field names ([`encode_positional`]); the decoder accepts both forms.
 //!
-//! - The same value always has the same bytes, because nodes compare hashes of what they wrote.
-//! - Damaged or hostile bytes give an error. They cannot cause a panic, deep recursion, or memory
-//!   taken for a length that only claims to be there.
+//! - Encoding is deterministic, because nodes compare hashes of what they write.
+//! - Corrupt or malicious input returns an error. It cannot cause a panic, deep recursion, or a large allocation from a
+//!   bogus length prefix.
 
 pub mod bytes;
 mod decoder;
@@ -29,11 +28,11 @@ use serde::de::DeserializeOwned;
 use self::decoder::Decoder;
 pub use self::texts::rewrite_strings;
 
-/// A draft that has grown beyond this is not kept for the next record.
+/// A larger scratch buffer is not reused.
 const DRAFT_BYTES_MAX: usize = 128 << 10;
 
 thread_local! {
-    /// Memory in which records are written before their length is known.
+    /// The reusable buffer for encoding a record of unknown length.
     static DRAFT: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
 }
 
@@ -55,12 +54,11 @@ pub fn encode<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
     finish(draft)
 }
 
-/// The bytes of `value` without the names of its fields, which follow each other in their order. They are
-/// fewer, and [`decode`] reads them a little faster.
+/// Encodes `value` without field names, in declaration order. The result is smaller, and slightly faster to [`decode`].
 ///
-/// A reader cannot pass over a field that it does not know here, nor tell which one is left out. So this is only for
-/// records whose fields all programs of the feature level know, and of which only the last may be left out. It is not
-/// for rows that the state's hash covers: older programs write those with names.
+/// A reader can neither skip an unknown field nor detect which one is missing. Use this only if every binary of the
+/// feature level knows all fields, and only the last is optional. Do not use it for rows that the state hash covers:
+/// older binaries encode those with names.
 pub fn encode_positional<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
     let mut draft = DRAFT.try_with(Cell::take).unwrap_or_default();
     let mut writer = rmp_serde::Serializer::new(&mut draft).with_bytes(BytesMode::ForceAll);
@@ -70,20 +68,20 @@ pub fn encode_positional<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
     finish(draft)
 }
 
-/// The content of `draft`, in no more memory than it needs.
+/// Copies the encoded bytes into an exact-size allocation, and recycles the buffer.
 fn finish(mut draft: Vec<u8>) -> Vec<u8> {
     if draft.capacity() > DRAFT_BYTES_MAX {
         return draft;
     }
     let bytes = draft.clone();
     draft.clear();
-    // A thread that is ending needs no draft any more.
+    // This fails only during thread teardown, when the buffer is no longer needed.
     let _ = DRAFT.try_with(|kept| kept.set(draft));
     bytes
 }
 
-/// Appends the bytes of `value`. If its type refuses to be written, which none of ours does,
-/// nothing is appended: no reader accepts that, while a panic could stop every node.
+/// Appends the encoding of `value`. If serialization fails, which none of our types does, nothing is appended: readers
+/// reject that, whereas a panic could stop every node.
 pub fn encode_into<T: Serialize + ?Sized>(value: &T, bytes: &mut Vec<u8>) {
     let start = bytes.len();
     let mut writer = rmp_serde::Serializer::new(&mut *bytes).with_struct_map().with_bytes(BytesMode::ForceAll);
@@ -92,8 +90,8 @@ pub fn encode_into<T: Serialize + ?Sized>(value: &T, bytes: &mut Vec<u8>) {
     }
 }
 
-/// The value that `bytes` hold, no more and no less.
-// Readers of rows are large. Without `inline(never)`, each crate that reads a row compiles them anew.
+/// Decodes one value, and rejects trailing bytes.
+// Row deserializers are large. Without `inline(never)`, every crate that reads a row would compile its own copy.
 #[inline(never)]
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, EncodingError> {
     let mut decoder = Decoder::new(bytes);
@@ -110,8 +108,8 @@ pub fn encode_row<T: Serialize>(row: &T) -> Vec<u8> {
     encode(row)
 }
 
-/// Decodes a row's value; `None` when it is not one of ours. A [`strict`] thread unwinds instead, so use [`decode`]
-/// for bytes that may be of another type.
+/// Decodes a row's value; `None` if it is invalid. A [`strict`] thread unwinds instead, so use [`decode`] for bytes
+/// that may be of another type.
 pub fn decode_row<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     let row = decode(bytes).ok();
     if row.is_none() {
@@ -121,8 +119,8 @@ pub fn decode_row<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     row
 }
 
-/// True if `value` is the default of its type. A field that comes later than the others of its
-/// record has `#[serde(default, skip_serializing_if = "crate::encoding::is_default")]`.
+/// True if `value` is its type's default. A field added to an existing record uses `#[serde(default,
+/// skip_serializing_if = "crate::encoding::is_default")]`.
 pub fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }

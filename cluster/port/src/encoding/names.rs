@@ -12,7 +12,7 @@ pub struct Name {
     pub owner: &'static str,
     /// The variant, in an enum.
     pub variant: Option<&'static str>,
-    /// The field, unless the variant itself is meant.
+    /// The field; `None` for the variant itself.
     pub field: Option<&'static str>,
 }
 

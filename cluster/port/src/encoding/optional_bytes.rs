@@ -1,4 +1,4 @@
-//! As [`super::bytes`], for a field that may be absent.
+//! Like [`super::bytes`], for an optional field.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 

@@ -8,7 +8,7 @@ use std::cell::Cell;
 use std::fmt::Display;
 use std::panic::resume_unwind;
 
-/// Starts the payload. That is a `String`, so that a `JoinError` displays it.
+/// The prefix of the panic payload, which is a `String` so that a `JoinError` displays it.
 const PREFIX: &str = "cannot read stored data: ";
 
 thread_local! {

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{decode, encode, encode_positional};
 
-/// Has every shape of serde's data model.
+/// Covers every type in serde's data model.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Record {
     integers: (u8, u16, u32, u64, i8, i16, i32, i64, u128, i128),

@@ -1,14 +1,14 @@
-//! Changes texts of a record whose type is not known here, and leaves every other byte as it is.
+//! Rewrites the strings in an encoded record of unknown type, and preserves all other bytes.
 //!
-//! So one rule can look through the texts of all rows, those of tables that come later included. What comes out
-//! has the form in which `encode` writes it.
+//! One rule can thus scan the strings of every row, including those of future tables. The output has the same format as
+//! that of `encode`.
 
 use super::decoder::DEPTH_MAX;
 
-/// The record in `bytes` with other texts. `change` is given each text, with the name of the field in which it stands
-/// (empty outside of fields), and says what takes its place; `None` if it stays. Names of fields stay in any case.
+/// Rewrites the strings of the record in `bytes`. `rewrite` receives the enclosing field's name (empty outside a field)
+/// and the string, and returns a replacement, or `None` to keep it. Field names are never changed.
 ///
-/// `None` if no text is changed, or the bytes are no record.
+/// Returns `None` if nothing changed or the record is malformed.
 pub fn rewrite_strings(bytes: &[u8], change: impl FnMut(&str, &str) -> Option<String>) -> Option<Vec<u8>> {
     let mut reader = Reader { bytes, at: 0, copied: 0, out: Vec::new(), is_changed: false, change };
     reader.value("", 0)?;
@@ -22,9 +22,9 @@ pub fn rewrite_strings(bytes: &[u8], change: impl FnMut(&str, &str) -> Option<St
 
 struct Reader<'b, C> {
     bytes: &'b [u8],
-    /// The next byte to be read.
+    /// The read offset.
     at: usize,
-    /// Bytes up to here are in `out` already, or have been replaced.
+    /// Input up to this offset has been copied to `out`, or replaced.
     copied: usize,
     out: Vec<u8>,
     is_changed: bool,
@@ -39,13 +39,13 @@ impl<'b, C: FnMut(&str, &str) -> Option<String>> Reader<'b, C> {
         Some(taken)
     }
 
-    /// A number of so many bytes, the highest first.
+    /// Reads a big-endian unsigned integer of this many bytes.
     fn number(&mut self, bytes: usize) -> Option<usize> {
         let taken = self.take(bytes)?.iter();
         taken.copied().try_fold(0_usize, |number, byte| number.checked_mul(256)?.checked_add(usize::from(byte)))
     }
 
-    /// The length of the text that begins with this byte; `None` if no text does.
+    /// Reads the length of the string that `marker` starts; `None` for any other type.
     fn length_of_text(&mut self, marker: u8) -> Option<usize> {
         match marker {
             0xa0..=0xbf => Some(usize::from(marker & 0x1f)),
@@ -75,7 +75,7 @@ impl<'b, C: FnMut(&str, &str) -> Option<String>> Reader<'b, C> {
             return Some(());
         }
         let rest = match marker {
-            // Small numbers, nothing, false and true.
+            // Fixints, nil and booleans.
             0x00..=0x7f | 0xe0..=0xff | 0xc0 | 0xc2 | 0xc3 => 0,
             0x80..=0x8f => return self.map(usize::from(marker & 0x0f), depth),
             0xde => {
@@ -95,11 +95,11 @@ impl<'b, C: FnMut(&str, &str) -> Option<String>> Reader<'b, C> {
                 let count = self.number(4)?;
                 return self.list(count, (field, depth));
             }
-            // Bytes.
+            // Binary.
             0xc4 => self.number(1)?,
             0xc5 => self.number(2)?,
             0xc6 => self.number(4)?,
-            // Numbers of one, two, four and eight bytes.
+            // Integers and floats of 1, 2, 4 and 8 bytes.
             0xcc | 0xd0 => 1,
             0xcd | 0xd1 => 2,
             0xca | 0xce | 0xd2 => 4,
@@ -121,7 +121,7 @@ impl<'b, C: FnMut(&str, &str) -> Option<String>> Reader<'b, C> {
             let field = match self.length_of_text(marker) {
                 Some(length) => self.text(length)?,
                 None => {
-                    // The key is a number or a hash, which is passed over like a value.
+                    // A non-string key, such as a number or hash, is skipped like a value.
                     self.at = begin;
                     self.value("", depth + 1)?;
                     ""
@@ -132,7 +132,7 @@ impl<'b, C: FnMut(&str, &str) -> Option<String>> Reader<'b, C> {
         Some(())
     }
 
-    /// Writes a text in the place of the one that begins here and has just been read.
+    /// Replaces the string just read, which started at `start`.
     fn replace(&mut self, begin: usize, text: &str) -> Option<()> {
         self.out.extend_from_slice(self.bytes.get(self.copied..begin)?);
         super::encode_into(text, &mut self.out);
@@ -201,7 +201,7 @@ mod tests {
             }
             is_there.then(|| text.replace("anna", "somebody"))
         });
-        // The same bytes as if it had been written like this.
+        // The result is identical to encoding the changed value.
         assert_eq!(after, Some(encode(&whole("somebody"))));
         assert_eq!(fields, ["Named", "note", "anna", "", ""]);
         assert_eq!(rewrite_strings(&before, |_, _| None), None);
@@ -216,7 +216,7 @@ mod tests {
         }
         assert_eq!(rewrite_strings(&[bytes.as_slice(), &[0]].concat(), change), None);
         assert_eq!(rewrite_strings(&[0x91; 1_000], change), None, "too deep");
-        // A length that only claims to be there.
+        // A length prefix that exceeds the input.
         assert_eq!(rewrite_strings(&[0xdd, 255, 255, 255, 255], change), None);
         let read: Whole = decode(&bytes).expect("it is one");
         assert_eq!(read, whole("anna"));

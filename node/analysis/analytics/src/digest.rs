@@ -1,6 +1,6 @@
-//! The part of a CDR that the HTML report adds up, which is much cheaper to decode than the CDR.
+//! The subset of a CDR that the HTML report aggregates, which is much cheaper to decode than the CDR.
 //!
-//! It is stored in `calls._digest` as nested JSON arrays, in the order of the fields.
+//! It is stored in `calls._digest` as nested JSON arrays, in field order.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -36,30 +36,30 @@ macro_rules! positional {
 positional! {
     /// A finished call.
     CallDigest<'a> {
-        /// The number of its ID.
+        /// The numeric call ID.
         call: u64,
-        /// Its start.
+        /// Start time.
         started_at: TimeMs,
-        /// Its end.
+        /// End time.
         ended_at: TimeMs,
-        /// Its client.
+        /// The client that the call is attributed to.
         #[serde(borrow)]
         client: Option<&'a str>,
-        /// The queues to which it was routed.
+        /// The queues that the call was routed to.
         routed_queues: Vec<&'a str>,
-        /// Its campaign.
+        /// The outbound campaign, if any.
         campaign: Option<&'a str>,
-        /// That campaign's queue.
+        /// The campaign's queue.
         campaign_queue: Option<&'a str>,
-        /// A campaign's dials.
+        /// Dial attempts of a campaign call.
         dials: u64,
-        /// Its outbound statistics.
+        /// Outbound statistics events.
         outbound: Vec<Fact>,
-        /// Its counted outcomes.
+        /// The outcomes that count in statistics.
         outcomes: Vec<OutcomeDigest<'a>>,
-        /// Its customer after merges, if it has an outcome.
+        /// The customer after merges; set only if the call has an outcome.
         customer: Option<CustomerId>,
-        /// Its trunk legs.
+        /// The legs that used a trunk.
         legs: Vec<TrunkLeg<'a>>,
     }
 }
@@ -67,12 +67,12 @@ positional! {
 positional! {
     /// A counted outcome.
     OutcomeDigest<'a> {
-        /// Its name.
+        /// The outcome name.
         #[serde(borrow)]
         name: Cow<'a, str>,
         /// The queue for which it counts.
         queue: Option<QueueName>,
-        /// It counts for the client directly.
+        /// Attributed directly to the client.
         is_direct: bool,
     }
 }
@@ -80,15 +80,15 @@ positional! {
 positional! {
     /// A leg on a trunk.
     TrunkLeg<'a> {
-        /// The trunk.
+        /// The trunk name.
         trunk: &'a str,
         /// When it occupied a channel; `None` if it moved to another call, and is measured there.
         span: Option<(TimeMs, TimeMs)>,
-        /// The time from its answer.
+        /// Duration since answer.
         connected_ms: Option<u64>,
-        /// We placed it.
+        /// True for an outbound leg.
         is_outbound: bool,
-        /// The number that decides its rate.
+        /// The number used for rating.
         #[serde(borrow)]
         rated_number: Cow<'a, str>,
     }
@@ -139,7 +139,7 @@ impl<'a> TrunkLeg<'a> {
 /// Visits the calls that started in a period.
 ///
 /// # Errors
-/// SQLite's, also if a backfill is pending.
+/// A SQLite error, including when a backfill is pending.
 pub fn scan(
     db: &Connection,
     period: Range<TimeMs>,

@@ -1,4 +1,4 @@
-//! [`Analytics`], through which the rest of a node uses its copies.
+//! [`Analytics`], the node's handle to its reporting replicas.
 
 mod jobs;
 mod peer;
@@ -29,7 +29,7 @@ pub struct Analytics {
     state: SharedState,
     sqlite: SqliteCopy,
     postgres: OnceLock<PostgresCopy>,
-    /// Tells the background job of work that no log entry announces.
+    /// Wakes the background job for work that no log entry triggers.
     wake: Notify,
 }
 
@@ -45,7 +45,7 @@ impl Analytics {
         })
     }
 
-    /// Adds the copy in PostgreSQL, which [`Self::run_postgres`] feeds until `stop`.
+    /// Adds the PostgreSQL replica, which [`Self::run_postgres`] feeds until `stop`.
     pub fn configure_postgres(&self, config: PostgresConfig, stop: CancellationToken) {
         self.postgres.get_or_init(|| PostgresCopy::new(self.cluster.clone(), self.state.clone(), config, stop));
     }
@@ -58,7 +58,7 @@ impl Analytics {
     /// Feeds the file until it has everything that this node has applied, or until the timeout. Blocks.
     ///
     /// # Errors
-    /// If it cannot be fed. A timeout shows in the progress instead.
+    /// The feed failed. A timeout is reported in the progress instead.
     pub fn catch_up(&self, timeout: Duration) -> Result<Progress, CopyError> {
         let result = self.sqlite.catch_up(timeout);
         if !result.as_ref().is_ok_and(Progress::is_complete) {
@@ -128,10 +128,10 @@ impl Analytics {
         true
     }
 
-    /// Purges the file of what was deleted up to the applied entry `upto`.
+    /// Purges all traces of rows deleted up to the applied entry `upto`.
     ///
     /// # Errors
-    /// If that has to be retried.
+    /// The purge failed and must be retried.
     pub async fn purge(self: &Arc<Self>, upto: u64) -> Result<(), CopyError> {
         let result = self.blocking(move |own| own.sqlite.purge(upto)).await;
         self.wake.notify_one();
@@ -152,7 +152,7 @@ impl Analytics {
     }
 }
 
-/// Passes a panic on to the supervisor.
+/// Propagates a panic to the supervisor.
 async fn join<T>(task: JoinHandle<T>) -> T {
     match task.await {
         Ok(result) => result,

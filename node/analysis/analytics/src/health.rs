@@ -1,4 +1,4 @@
-//! What a node knows about a copy, for its status, metrics and alarm.
+//! A replica's health, for status, metrics and alarms.
 
 use std::time::{Duration, Instant};
 
@@ -9,10 +9,10 @@ use crate::feed::{CopyError, Progress, limits};
 #[derive(Default)]
 pub(crate) struct Health {
     pub progress: Progress,
-    /// Since when it may lack changes.
+    /// When it started to lag.
     pub behind_since: Option<Instant>,
     pub bytes: Option<u64>,
-    /// The node that feeds it, if that is another one.
+    /// The writer, if it is another node.
     pub other_writer: Option<String>,
     error: Option<String>,
 }
@@ -28,12 +28,12 @@ impl Health {
         }
     }
 
-    /// Notes the start of a rebuild. The lag remains, so that repeated failures still raise the alarm.
+    /// Records the start of a rebuild. The lag is retained, so that repeated failures still raise the alarm.
     pub fn restart(&mut self) {
         *self = Self { behind_since: self.behind_since, ..Self::default() };
     }
 
-    /// The text of its alarm.
+    /// The alarm message, if an alarm is due.
     pub fn alarm(&self, name: &str) -> Option<String> {
         let lag = self.lag();
         let failure = self.failure().filter(|_| self.error.is_none() || lag > limits::LAG_MAX);

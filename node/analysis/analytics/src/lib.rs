@@ -1,5 +1,5 @@
-//! The reporting database: a derived, disposable copy of the history, for SQL and search; and the queue and
-//! agent [`statistics`], which are read from the replicated counters.
+//! The reporting database, a derived and disposable replica of the history for SQL and search, and the queue and agent
+//! [`statistics`], which are read from the replicated counters.
 
 pub mod digest;
 mod feed;

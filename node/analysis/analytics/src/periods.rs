@@ -13,10 +13,10 @@ use strowger_model::time::TimeMs;
 use crate::tables::format_time;
 use crate::{Analytics, CopyError};
 
-/// The bits of a time in ms, enough beyond the year 9999.
+/// Bits of a millisecond timestamp, enough for dates beyond the year 9999.
 const TIME_BITS: u32 = 48;
 const TIME_MAX: u64 = (1 << TIME_BITS) - 1;
-/// The wait for the feed. After it, the result is marked incomplete.
+/// Timeout for the feed to catch up, after which the result is marked incomplete.
 const CATCH_UP: Duration = Duration::from_secs(1);
 
 /// The store keys of the finished rows that cover an instant.

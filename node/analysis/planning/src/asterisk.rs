@@ -17,7 +17,7 @@ use crate::limits;
 use crate::local_time::{DAY_MIN, at_minute, minute_of};
 use crate::series::Series;
 
-/// The interval to which calls are summed for a forecast.
+/// The interval length into which calls are bucketed for a forecast.
 const INTERVAL_MIN: u16 = 30;
 
 const QUEUES_SHOWN: usize = 20;
@@ -26,20 +26,20 @@ const SKIPPED_TITLES: &str = "lines above the first record are skipped";
 /// How a call left its queue.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum CallResult {
-    /// The log does not say.
+    /// Not recorded in the log.
     #[default]
     Unknown,
     Answered,
     /// The caller hung up.
     Abandoned,
-    /// It left by timeout, by key or for lack of agents.
+    /// Left the queue on a timeout, an exit key or for lack of agents.
     Exited,
 }
 
-/// A call's stay in one queue.
+/// One queue entry of a call.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LoggedCall {
-    /// Its arrival.
+    /// The arrival time.
     pub at: Timestamp,
     /// The queue; empty in a CDR file without queue calls.
     pub queue: String,
@@ -60,7 +60,7 @@ pub struct CallLog {
     transfers: usize,
     /// The dial plan answers first, so the CDRs count waits as talk time.
     pub has_hidden_waits: bool,
-    /// What was assumed or left out, for the user to read.
+    /// User-facing notes on assumptions and skipped data.
     pub notes: Vec<String>,
     /// A `queue_log`, whose times are UTC.
     is_queue_log: bool,
@@ -119,7 +119,7 @@ impl CallLog {
         series
     }
 
-    /// What a replay of the calls gets wrong. None of it affects a forecast.
+    /// Known inaccuracies of a replay of these calls. None of them affects a forecast.
     pub fn replay_warnings(&self) -> Vec<String> {
         let transfers = match self.transfers {
             _ if !self.is_queue_log => Some("CDRs do not mark transfers".to_owned()),

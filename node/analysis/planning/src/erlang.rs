@@ -16,7 +16,7 @@ pub struct Load {
     pub patience_s: Option<f64>,
 }
 
-/// The service that a number of agents give. Shares are of offered calls, from 0 to 1.
+/// The service achieved with a given number of agents. Ratios are of offered calls, from 0 to 1.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Service {
     /// Agents taking calls.
@@ -29,7 +29,7 @@ pub struct Service {
     pub abandoned: f64,
     /// The mean wait of all calls; `None` if the queue grows without bound.
     pub mean_wait_s: Option<f64>,
-    /// The share of the agents' time spent on calls.
+    /// The fraction of the agents' time spent on calls.
     pub occupancy: f64,
 }
 
@@ -38,7 +38,7 @@ impl Load {
         self.calls_per_s * self.handling_s
     }
 
-    /// The service of the fewest agents that reach the service level `goal`; `None` beyond [`SERVERS_MAX`].
+    /// The service at the minimum staffing that meets the service level `goal`; `None` beyond [`SERVERS_MAX`].
     pub fn required_service(self, goal: f64) -> Option<Service> {
         min_servers(|agents| self.service(agents).service_level >= goal).map(|agents| self.service(agents))
     }
@@ -116,7 +116,7 @@ impl Load {
     }
 }
 
-/// Erlang B: the share of calls that find all channels busy.
+/// Erlang B: the fraction of calls that find all channels busy.
 pub fn blocking(channels: u32, erlangs: f64) -> f64 {
     if erlangs <= 0.0 {
         return 0.0;
@@ -124,7 +124,7 @@ pub fn blocking(channels: u32, erlangs: f64) -> f64 {
     (1..=channels).fold(1.0, |blocked, channel| erlangs * blocked / (f64::from(channel) + erlangs * blocked))
 }
 
-/// The fewest servers that suffice, given that more never hurt; `None` beyond [`SERVERS_MAX`].
+/// Binary search for the fewest servers that satisfy the monotonic `suffices`; `None` beyond [`SERVERS_MAX`].
 pub fn min_servers(suffices: impl Fn(u32) -> bool) -> Option<u32> {
     let (mut low, mut high) = (0, 1);
     while !suffices(high) {
@@ -144,12 +144,12 @@ pub fn min_servers(suffices: impl Fn(u32) -> bool) -> Option<u32> {
     Some(high)
 }
 
-/// The agents to schedule so that `available` remain after shrinkage, a share below 1.
+/// The agents to schedule so that `available` remain after shrinkage, a fraction below 1.
 pub fn before_shrinkage(available: u32, shrinkage: f64) -> u32 {
     (f64::from(available) / (1.0 - shrinkage) - EPSILON).ceil() as u32
 }
 
-/// The whole agents that remain of those scheduled.
+/// The agents available after shrinkage, rounded down.
 pub fn after_shrinkage(scheduled: f64, shrinkage: f64) -> u32 {
     (scheduled * (1.0 - shrinkage) + EPSILON) as u32
 }

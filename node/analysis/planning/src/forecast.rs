@@ -231,7 +231,7 @@ impl Model {
         }
     }
 
-    /// Removes the time in which a holiday is closed.
+    /// Removes the hours for which a holiday is closed.
     fn while_open(&self, date: Date, normal: &[f64]) -> Vec<f64> {
         let mut profile = normal.to_vec();
         if let Some(Some(hours)) = self.holidays.get(&date) {

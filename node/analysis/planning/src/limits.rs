@@ -1,4 +1,4 @@
-//! The limits of this crate, each with its reason.
+//! Size limits of the planning models and their input files.
 
 /// Agents or channels that an Erlang model considers; its work grows with their number.
 pub const SERVERS_MAX: u32 = 100_000;
@@ -9,13 +9,13 @@ pub const BACKLOG_MAX: u32 = 1_000_000;
 /// Intervals in a history file, which is held in memory: nine years at five minutes.
 pub const INTERVALS_MAX: usize = 1_000_000;
 
-/// Calls in one interval; more is a misread column.
+/// Calls in one interval; a higher count indicates a misread column.
 pub const CALLS_MAX: f64 = 1e8;
 
-/// Days that a history must span, so that it shows each weekday.
+/// Minimum span of a history, so that it covers every weekday.
 pub const HISTORY_DAYS_MIN: i64 = 7;
 
-/// Of these, days with calls.
+/// Minimum days with calls in a history.
 pub const OPEN_DAYS_MIN: usize = 5;
 
 /// Days of history that a forecast uses: three yearly seasons, and the weeks before them.

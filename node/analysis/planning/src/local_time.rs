@@ -11,10 +11,10 @@ pub const DAY_MIN: u16 = 1_440;
 /// The output format.
 pub const FORMAT: &str = "%Y-%m-%dT%H:%M";
 
-/// Parses an ISO 8601 date or time. One with a UTC offset is converted to `zone`, if there is one.
+/// Parses an ISO 8601 date or time. A time with a UTC offset is converted to `zone`, if given.
 ///
 /// # Errors
-/// It is neither, or its year is implausible.
+/// The text is malformed, or its year is implausible.
 pub fn parse(text: &str, zone: Option<&TimeZone>) -> Result<DateTime, Error> {
     let time = match (text.parse::<Timestamp>(), zone) {
         (Ok(instant), Some(zone)) => Some(zone.to_datetime(instant)),

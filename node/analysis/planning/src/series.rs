@@ -43,14 +43,14 @@ pub struct Series {
     pub interval_min: u16,
     /// The file's times are UTC, and were not converted.
     pub is_utc: bool,
-    /// What was assumed, for the user to read.
+    /// User-facing notes on assumptions.
     pub notes: Vec<String>,
     /// The start of each day's first interval.
     offset_min: u16,
     calls: BTreeMap<DateTime, f64>,
 }
 
-/// A value with its line.
+/// Interval start, source line and calls.
 type Sample = (DateTime, u64, f64);
 
 impl Series {
@@ -103,7 +103,7 @@ impl Series {
         self.calls.iter().map(|(start, calls)| (*start, *calls))
     }
 
-    /// A start as it is written to files.
+    /// Formats an interval start for output files.
     pub fn label(&self, start: DateTime) -> String {
         let format = match (self.is_utc, self.interval_min, self.offset_min) {
             (true, ..) => "%Y-%m-%dT%H:%M:%SZ",
@@ -177,7 +177,8 @@ fn samples(table: &Table, zone: Option<&TimeZone>) -> Result<(Vec<Sample>, bool)
     Ok((samples, is_utc))
 }
 
-/// The interval and its offset from midnight: the shortest common step, so that neither gaps nor a typo decide.
+/// Infers the interval and its offset from midnight. Uses the shortest frequent step, so that gaps and typos do not
+/// skew it.
 fn interval(samples: &[Sample]) -> Result<(u16, u16), Error> {
     let mut steps: BTreeMap<i64, (usize, DateTime)> = BTreeMap::new();
     for pair in samples.windows(2).filter(|pair| pair[0].0 != pair[1].0) {

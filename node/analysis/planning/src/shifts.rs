@@ -23,7 +23,7 @@ const DAY: SignedDuration = SignedDuration::from_hours(24);
 /// A part of an agent's shift with one activity, in local time. A day off has no length.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Shift {
-    /// The line that it comes from.
+    /// The source line.
     pub line: u64,
     /// The agent, as written.
     pub agent: String,
@@ -150,7 +150,7 @@ fn is_date(heading: &str) -> bool {
     [DateOrder::DayFirst, DateOrder::MonthFirst].into_iter().any(|order| date::parse(heading, order).is_some())
 }
 
-/// Also true for a mere dash.
+/// Whether `text` is in the space-separated `words`. Also true for a lone dash.
 fn is_one_of(text: &str, words: &str) -> bool {
     let text = fold(text);
     text.is_empty() || words.split(' ').any(|word| word == text)

@@ -1,4 +1,4 @@
-//! Reads a CDR export or another table with one row per call. Each row is played, counted as skipped, or refused.
+//! Reads a CDR export or another table with one row per call. Each row is replayed, counted as skipped, or rejected.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,9 +11,9 @@ use strowger_site::walk::is_dtmf_sequence;
 use crate::limits;
 use crate::time::{self, Clock};
 
-/// Folded dispositions of callers who hung up, beside `abandon…` and the words for no.
+/// Normalised dispositions that mean abandoned, in addition to `abandon…` and boolean false.
 const ABANDONED: &str = "noanswer unanswered missed hang 放弃 未接";
-/// Those of calls that left a queue in another way.
+/// Dispositions of calls that left a queue neither answered nor abandoned.
 const DIVERTED: &str = "overflowed callbacktaken nodelost selfservice busy failed congestion rejected";
 const ANSWERED: &str = "answered answer agent completed connected handled 接通 已接";
 
@@ -21,7 +21,7 @@ fn is_among(words: &str, word: &str) -> bool {
     words.split(' ').any(|one| one == word)
 }
 
-/// Where a caller wants to go, in the file's words. Absent values are empty.
+/// A call's routing attributes, as written in the file. Absent values are empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Profile {
     pub number: String,
@@ -112,7 +112,7 @@ pub fn schema() -> Schema {
         Field::new("answered_by", ""),
         Field::new("callback", "callback_of"),
     ];
-    // This column marks a forecast, which has a reader of its own.
+    // This column identifies a forecast, which has its own reader.
     Schema::new(fields.into_iter().chain(strowger_planning::series::schema().find("calls").cloned()))
 }
 
@@ -150,7 +150,7 @@ pub fn read(table: &Table, clock: &Clock, day: Date) -> Result<CallList, Error> 
     Ok(list)
 }
 
-/// A spreadsheet's day numbers would pass for the seconds of a few minutes.
+/// Spreadsheet serial dates would otherwise be misread as seconds, spanning only a few minutes.
 fn refuse_serial_dates(table: &Table) -> Result<(), Error> {
     let mut numbers = table.rows().map(|row| table.value(&row.ok()?, "start")?.parse::<f64>().ok());
     if let Some(Some(first)) = numbers.next()
@@ -233,7 +233,7 @@ impl<'t> Cells<'t> {
         let talk_ms = self.duration("talk_ms")?.or(self.duration("talk_s")?);
         let has_talked =
             |ms: &u64| *ms > 0 || parse_bool(&disposition) == Some(true) || self.text("answered_by") == "person";
-        // Closed and blocked calls may have wanted a queue, and voicemail may be a queue's overflow.
+        // Closed and blocked calls may have been bound for a queue, and voicemail may be a queue's overflow.
         let is_unqueued = self.table.has("queue")
             && self.text("queue").is_empty()
             && self.text("answered_by") != "mailbox"

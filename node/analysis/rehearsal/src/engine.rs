@@ -44,9 +44,9 @@ enum Event<'r> {
     Act(Action),
     Break(&'r strowger_model::ids::AgentId, breaks::BreakStep),
     Answer(CallId, LegId),
-    /// Holds only while the call's phase has this serial number.
+    /// Ignored unless the call's phase still has this serial number.
     Observe(CallId, u32, Observation),
-    /// Likewise.
+    /// Ignored unless the call's phase still has this serial number.
     HangUp(CallId, u32),
     Fail(&'r Component),
     Recover(&'r Component),
@@ -60,7 +60,7 @@ enum Event<'r> {
     CloseChat(InteractionId),
 }
 
-/// Pending events, by time and then in the order in which they were added.
+/// Pending events, ordered by time and then by insertion.
 #[derive(Default)]
 struct Agenda<'r> {
     events: BTreeMap<(u64, u64), Box<Event<'r>>>,
@@ -83,20 +83,20 @@ pub struct Engine<'r> {
     agenda: Agenda<'r>,
     breaks: breaks::Breaks<'r>,
     live: BTreeMap<CallId, LiveCall<'r>>,
-    /// Callers who wait for a callback, by their original call.
+    /// Callers waiting for a callback, keyed by their original call.
     callbacks: BTreeMap<CallId, Party<'r>>,
     /// Calls whose parties have yet to react to a change.
     changed: Vec<CallId>,
-    /// A component is here once for each of its current failures.
+    /// Has one entry per active failure, so a component may repeat.
     down: Vec<&'r Component>,
     dice: Dice,
-    /// Only with campaigns or chats.
+    /// Present only with campaigns or chats.
     rows: Option<MemoryRows>,
     dialers: Vec<Dialer<'r>>,
-    /// The leads of all campaigns so far.
+    /// Leads generated so far, across all campaigns.
     leads: usize,
     outbound: BTreeMap<CallId, OutboundCall>,
-    /// Chats that wait for an agent.
+    /// Chats waiting for an agent.
     visitors: Vec<(InteractionId, Visitor)>,
     pending_redials: u64,
     run: Run,
@@ -312,7 +312,7 @@ impl<'r> Engine<'r> {
     fn invite(&self, index: usize, trunk: &TrunkName, to: &str) -> CallArrived {
         let address = self.site.service_addresses[index % self.site.service_addresses.len()];
         let row = &self.state.addresses[&address];
-        // Each caller has a domestic number of their own, which a callback can dial.
+        // Each caller gets a unique domestic number, so that callbacks can be dialled.
         let number = format!("+{}202{}", self.site.numbering.country, 2_000_000 + index);
         let e164 = number.parse::<E164>().ok();
         let node = row.holder.unwrap_or_default();

@@ -94,7 +94,7 @@ fn headlines(metrics: &Metrics) -> Vec<&Metric> {
     HEADLINES.iter().filter_map(|key| metrics.find(key)).collect()
 }
 
-/// One column for each metric. Differences get a row of their own.
+/// One column per metric, with differences in a separate row.
 fn matrix(title: &str, head: &str, subjects: Vec<(String, Vec<&Metric>)>) -> Table {
     let (mut heads, mut rows) = (vec![head], Vec::new());
     for metric in subjects.iter().take(1).flat_map(|(_, metrics)| metrics) {

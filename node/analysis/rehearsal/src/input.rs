@@ -1,4 +1,4 @@
-//! Opens input tables, and words their errors and warnings.
+//! Reader options for input tables, and the formatting of their errors and warnings.
 
 use std::path::Path;
 
@@ -30,7 +30,7 @@ pub fn input_error(file: &Path, error: Error) -> OperatorError {
     OperatorError::new(code::REHEARSAL_INPUT, error.what, error.next).at(place)
 }
 
-/// What was assumed or ignored in a shift plan or in agent states.
+/// Notes on assumptions and ignored columns in a shift plan or agent state table.
 pub fn table_notes(table: &Table) -> Vec<String> {
     let (mut notes, ignored) = (table.notes.clone(), table.ignored());
     if !ignored.is_empty() {
@@ -39,7 +39,7 @@ pub fn table_notes(table: &Table) -> Vec<String> {
     notes
 }
 
-/// The first few names, and the number of the others.
+/// Lists the first few names, and counts the rest.
 pub fn list<'n>(names: impl IntoIterator<Item = &'n str>) -> String {
     let mut names = names.into_iter();
     let shown: Vec<String> = names.by_ref().take(limits::NAMES_SHOWN).map(excerpt).collect();

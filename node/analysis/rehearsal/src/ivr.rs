@@ -1,4 +1,4 @@
-//! What a modelled caller answers in the IVR: the file's DTMF digits, else the shortest way to the wanted queue.
+//! IVR navigation for modelled callers: the file's DTMF digits, or else the shortest path to the target queue.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ pub struct Navigator {
     costs: BTreeMap<Script, u32>,
 }
 
-/// A way out of a menu or flow.
+/// A transition out of a menu or flow.
 enum Choice<'s> {
     Key(DtmfDigit),
     /// A variable has this value.
@@ -54,7 +54,7 @@ impl Navigator {
         numbers.filter(|(cost, _)| *cost < OTHER_QUEUE).min().map(|(_, number)| number.clone())
     }
 
-    /// The answer to the present prompt or lookup.
+    /// The answer to the current prompt or lookup.
     pub fn answer(&self, site: &Site, run: &ScriptRun) -> MenuAnswer {
         let value = match self.best(site, &run.script, run.step).map(|(_, choice)| choice) {
             Some(Choice::Key(key)) => return MenuAnswer::Key(key),
@@ -96,7 +96,7 @@ impl Navigator {
         }
     }
 
-    /// How the present voice bot session ends.
+    /// The result of the current voice bot session.
     pub fn bot_report(&self, site: &Site, run: &ScriptRun) -> BotReport {
         let mut report = BotReport::default();
         match self.best(site, &run.script, run.step).map(|(_, choice)| choice) {
@@ -155,7 +155,7 @@ impl Navigator {
     }
 }
 
-/// Takes the next answer from the file's digits; `None` if they are used up, or the prompt takes none.
+/// Takes the next answer from the file's digits; `None` if they are exhausted, or the prompt expects no DTMF.
 pub fn take_dtmf(dtmf: &mut &str, expects: &ExpectedInput) -> Option<MenuAnswer> {
     let most = match expects {
         ExpectedInput::DirectDial(dial) => return take_direct_dial(dtmf, dial),
@@ -189,7 +189,7 @@ fn take_direct_dial(dtmf: &mut &str, dial: &DirectDial) -> Option<MenuAnswer> {
     Some(answer)
 }
 
-/// The value of the template's only variable that selects `way`.
+/// The value of the template's only variable that selects `target`.
 fn selecting<'s>(template: &'s str, way: &'s IvrTarget) -> Option<Choice<'s>> {
     let name = match way {
         IvrTarget::To(Target::Queue(name)) => name.as_str(),

@@ -1,7 +1,7 @@
-//! `strowgerd rehearse`: plays calls through a site on virtual time.
+//! `strowgerd rehearse`: simulates calls against a site in virtual time.
 //!
-//! The real state machine makes every routing decision. Callers, agents and carriers are modelled in `engine`.
-//! A result depends only on the input files, the options and the seed.
+//! The real state machine makes every routing decision. Callers, agents and carriers are modelled in `engine`. A result
+//! depends only on the input files, the options and the seed.
 
 mod calls;
 mod engine;
@@ -67,7 +67,7 @@ pub fn run(options: &RehearseOptions) -> Result<(), OperatorError> {
     Ok(())
 }
 
-/// All runs, ordered by scenario and run number whatever the number of threads.
+/// Simulates all runs. Results are ordered by scenario and run number, regardless of the thread count.
 fn play(rehearsal: &Rehearsal<'_>) -> Result<Vec<Run>, OperatorError> {
     let jobs = rehearsal
         .scenarios

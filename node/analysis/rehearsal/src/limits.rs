@@ -1,6 +1,6 @@
 //! Limits on a rehearsal. Input beyond them is refused before the first run.
 
-/// Calls of one run, which are held in memory.
+/// Calls per run, which are held in memory.
 pub const CALLS: usize = 2_000_000;
 /// Days from the first call to the last. A longer period is usually a mistyped date.
 pub const DAYS: u64 = 400;

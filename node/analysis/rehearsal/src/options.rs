@@ -17,13 +17,13 @@ pub struct RehearseOptions {
     /// CDR export, forecast (start,calls) or table of calls, in CSV or Excel; or Asterisk's queue log or CDR file
     #[arg(long, value_name = "FILE")]
     pub(crate) calls: PathBuf,
-    /// Shift plan; by default all agents work throughout
+    /// Shift plan; by default all agents are staffed for the whole period
     #[arg(long, value_name = "FILE")]
     pub(crate) shifts: Option<PathBuf>,
     /// Recorded agent states, or Asterisk's queue log, instead of a shift plan
     #[arg(long, value_name = "FILE", conflicts_with_all = ["shifts", "date"])]
     pub(crate) agent_states: Option<PathBuf>,
-    /// Share of the planned working time that is lost to unplanned breaks and absence, such as 20%
+    /// Percentage of the planned working time that is lost to unplanned breaks and absence, such as 20%
     #[arg(long, value_name = "PERCENT", value_parser = crate::shrinkage::parse)]
     pub(crate) shrinkage: Option<f64>,
     /// Measure the shrinkage on these past calls, whose days the shift plan must also cover
@@ -53,7 +53,7 @@ pub struct RehearseOptions {
     /// Move the calls so that they begin on this day
     #[arg(long, value_name = "YYYY-MM-DD", help_heading = "Model")]
     pub(crate) date: Option<Date>,
-    /// Queue or number for calls that name none of the site. Repeat it with shares: sales=70
+    /// Queue or number for calls without a known destination. Repeat it with shares: sales=70
     #[arg(long, value_name = "DESTINATION[=SHARE]", value_parser = share, help_heading = "Model")]
     pub(crate) to: Vec<(String, u32)>,
     /// Send a call type, queue or number of the file to a queue or number of the site. Repeatable
@@ -68,7 +68,7 @@ pub struct RehearseOptions {
     /// Time that a phone rings before it is answered
     #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = time::seconds, help_heading = "Model")]
     pub(crate) ring: u64,
-    /// Share of callers who accept a callback offer
+    /// Percentage of callers who accept a callback offer
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u8).range(0..=100), help_heading = "Model")]
     pub(crate) callback_percent: u8,
     /// Nodes in the cluster

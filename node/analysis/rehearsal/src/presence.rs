@@ -11,10 +11,10 @@ use crate::calls::Cells;
 use crate::time::Clock;
 use crate::{input, limits};
 
-/// An agent as the file names them, with a start and an end.
+/// The agent name as written in the file, with a start and an end.
 pub type WorkPeriod = (String, u64, u64);
 
-/// The periods. What was assumed about a table is added to `notes`.
+/// Reads the work periods, adding any assumptions about the table to `notes`.
 pub fn read(file: &Path, reader: &Options, clock: &Clock, notes: &mut Vec<String>) -> Result<Vec<WorkPeriod>, Error> {
     let source = Source::open(file)?;
     match CallLog::read(&source, reader, &clock.0)? {
@@ -63,7 +63,7 @@ fn from_table(
     for row in table.rows() {
         let row = row?;
         let cells = Cells::new(&table, &row)?;
-        // A bare time of day would fall on a day out of range, and is refused.
+        // `Date::ZERO` is out of range, so a time without a date is rejected.
         let time = |field: &str| {
             clock
                 .parse(cells.text(field), Date::ZERO)

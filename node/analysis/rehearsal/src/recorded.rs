@@ -1,4 +1,4 @@
-//! What the call list itself records, counted with the baseline site's service-level targets.
+//! The statistics recorded in the call list, evaluated against the baseline site's service-level targets.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::scenario::Rehearsal;
 pub struct RecordedCalls {
     pub total: StatsCounters,
     pub queues: BTreeMap<QueueName, StatsCounters>,
-    /// By the index of the report's interval in which the wait ended.
+    /// Keyed by the index of the report interval in which the wait ended.
     pub intervals: BTreeMap<usize, StatsCounters>,
 }
 
@@ -23,7 +23,7 @@ impl RecordedCalls {
         }
         let queues = &centre.model.site.queues;
         for record in rehearsal.traffic.list.records.iter().filter(|record| record.unqueued_ms.is_none()) {
-            // The file does not say where a call went that `--to` distributes.
+            // If the two draws disagree, `--to` distributes the call and its real queue is unknown.
             let [queue, other] =
                 [0.0, 0.999_999].map(|draw| centre.routes.select(record.profile, draw).0.navigator.queue.as_ref());
             let spec = queue.and_then(|queue| queues.get(queue)).or(queues.values().next());

@@ -45,10 +45,10 @@ pub struct Metric {
     pub unit: Unit,
     #[serde(flatten)]
     pub estimate: Option<Estimate>,
-    /// From the baseline, paired by run.
+    /// Difference from the baseline, paired by run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub difference: Option<Estimate>,
-    /// The call list's own figure; only in the baseline.
+    /// The value recorded in the call list; only in the baseline.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recorded: Option<f64>,
 }
@@ -88,7 +88,7 @@ pub struct ScenarioReport {
     /// The formula and targets behind `service_level`.
     pub service_level_basis: String,
     pub totals: Metrics,
-    /// They add up to the calls played.
+    /// These add up to the simulated calls.
     pub outcomes: Metrics,
     pub queues: BTreeMap<String, Metrics>,
     pub intervals: Vec<Interval>,
@@ -114,9 +114,9 @@ pub struct Report {
     pub input: Input,
     pub seed: u64,
     pub runs: usize,
-    /// The share of planned working time that was lost.
+    /// The fraction of planned working time that was lost.
     pub shrinkage: f64,
-    /// Of all figures, without file names.
+    /// A hash of all results, excluding file names.
     pub hash: String,
     pub warnings: Vec<String>,
     pub scenarios: Vec<ScenarioReport>,
@@ -188,7 +188,7 @@ impl Report {
     }
 }
 
-/// Puts the call list's own figures beside the baseline's.
+/// Adds the values recorded in the call list to the baseline report.
 fn add_recorded(rehearsal: &Rehearsal<'_>, report: &mut ScenarioReport) {
     let (recorded, baseline) = (RecordedCalls::count(rehearsal), &rehearsal.scenarios[0]);
     let fill = |metrics: &mut Metrics, tally: &StatsCounters, formula: Formula| {

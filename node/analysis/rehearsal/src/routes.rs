@@ -1,4 +1,4 @@
-//! Matches the numbers, queues and priorities that a file names to those of a site.
+//! Maps the numbers, queues and priorities in the call file to those of a site.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::calls::Profile;
 use crate::input::list;
 use crate::ivr::Navigator;
 
-/// The number that a caller dials, and the way through its IVR.
+/// The number that a caller dials, and the path through its IVR.
 #[derive(Clone)]
 pub struct Route {
     pub number: String,
@@ -24,13 +24,13 @@ pub struct Route {
 pub struct Routes {
     /// By profile: its own route, if it has one, and its priority.
     profiles: Vec<(Option<Route>, i64)>,
-    /// The routes of all other calls, with their shares.
+    /// The routes of all other calls, with their weights.
     defaults: Vec<(Route, u32)>,
     pub warnings: Vec<String>,
 }
 
 impl Routes {
-    /// Adds a number to the site for each wanted queue that none leads to.
+    /// Adds a number to the site for each target queue that no number leads to.
     pub fn new(site: &mut Site, profiles: &[Profile], options: &RehearseOptions) -> Result<Self, OperatorError> {
         let mut resolver = Resolver {
             directory: Directory::from_site(site),

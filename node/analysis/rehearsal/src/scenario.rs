@@ -19,14 +19,14 @@ use crate::time::{Clock, MINUTE};
 use crate::traffic::Traffic;
 use crate::{RehearseOptions, input};
 
-/// The first day of calls without dates or shifts: a Monday, fixed so that results repeat.
+/// The start date when neither calls nor shifts have one: a Monday, fixed for reproducibility.
 const DEFAULT_DAY: Date = date(2027, 2, 1);
 const CHAOS_MS: u64 = 30 * MINUTE;
 /// By default, small inputs get more runs, up to about this many calls in total.
 const DEFAULT_CALLS: usize = 16_000;
-/// The fewest default runs, which still give a usable confidence interval.
+/// Minimum default runs for a usable confidence interval.
 const RUNS_MIN: usize = 6;
-/// The fewest samples for any interval. With two, it would be 12.7 standard errors wide on each side.
+/// Minimum samples for any confidence interval. With two, it would be 12.7 standard errors wide on each side.
 const SAMPLES_MIN: usize = 3;
 
 pub struct Rehearsal<'o> {
@@ -35,7 +35,7 @@ pub struct Rehearsal<'o> {
     pub traffic: Traffic,
     pub scenarios: Vec<Scenario>,
     pub runs: usize,
-    /// The share of planned working time that is lost.
+    /// The fraction of planned working time that is lost.
     pub shrinkage: f64,
     /// The starts of the report's intervals.
     pub intervals: Vec<u64>,
@@ -54,7 +54,7 @@ pub struct Centre {
     pub routes: Routes,
     /// When agents sign in and out.
     pub work: Vec<(AgentId, u64, u64)>,
-    /// Those times are recorded, so shrinkage does not apply.
+    /// The times in `work` are recorded, so shrinkage does not apply.
     pub is_recorded: bool,
 }
 
@@ -271,7 +271,7 @@ impl<'p> ShiftPlan<'p> {
     }
 }
 
-/// Gives each agent one spelling, so that a break is cut from a shift that names the agent differently.
+/// Normalises each agent to one spelling, so that a break is subtracted from a shift that spells the name differently.
 fn merge_aliases(mut entries: Vec<Shift>, model: &ModelSite) -> Result<Vec<Shift>, Error> {
     let mut spellings = BTreeMap::<String, String>::new();
     let mut is_renamed = false;

@@ -1,4 +1,4 @@
-//! Shrinkage: the share of planned working time in which agents take no calls.
+//! Shrinkage: the fraction of planned working time in which agents take no calls.
 //!
 //! It is measured by its effect. Counting pauses would miss slow answers, long wrap-up and unlogged absence.
 
@@ -14,9 +14,9 @@ use crate::scenario::Rehearsal;
 use crate::{RehearseOptions, play};
 
 const PERCENT_MAX: u32 = 90;
-/// A short history is played several times per step, up to about this many calls.
+/// A short history is replayed several times per step, up to about this many calls.
 const CALIBRATION_CALLS: usize = 6_000;
-/// A fit that misses the recorded service level by more gets a warning.
+/// A fit that misses the recorded service level by more than this gets a warning.
 const TOLERANCE: f64 = 0.03;
 
 /// Reads `30%`, `30` or `0.3`, as `strowger staffing` does.
@@ -91,7 +91,7 @@ fn recorded_level(past: &Rehearsal<'_>) -> Result<f64, Error> {
         .ok_or_else(|| Error::new("no recorded waits to measure shrinkage on", "use a CDR export or a queue_log"))
 }
 
-/// Says which shrinkage is applied.
+/// Describes the shrinkage applied.
 pub fn assumption(rehearsal: &Rehearsal<'_>) -> String {
     let percent = (rehearsal.shrinkage * 1e3).round() / 10.0;
     match &rehearsal.options.shrinkage_from {

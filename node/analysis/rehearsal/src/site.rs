@@ -16,7 +16,7 @@ use strowger_site::{ParsedSite, files, sound};
 use crate::time::DAY;
 use crate::{input, workload};
 
-/// The speed of TTS: about 14 letters, or 4 CJK characters, per second.
+/// TTS speaking rate: about 14 letters, or 4 CJK characters, per second.
 const LETTER_MS: u64 = 70;
 const CJK_MS: u64 = 250;
 /// The inbound trunk of a site that has none. The name is not valid in a site file.
@@ -87,7 +87,8 @@ fn agent_aliases(site: &Site) -> BTreeMap<String, BTreeSet<AgentId>> {
     aliases
 }
 
-/// Agents complete outcomes and fields within the wrap-up time, and accept and answer every chat. Callees are local people.
+/// Agents complete outcomes and fields within the wrap-up time, and accept and answer every chat. Callees are human and
+/// in the site's time zone.
 fn model_desktops(site: &mut Site) {
     for queue in site.queues.values_mut() {
         queue.outcome = OutcomeRule::Asked;
@@ -111,7 +112,7 @@ fn connect_phones(site: &mut Site) {
     for (number, extension) in &mut site.extensions {
         extension.contact = Some(format!("sip:{number}@phone.invalid"));
     }
-    // Simulated parties press no digits.
+    // Simulated parties send no DTMF.
     for group in site.ring_groups.values_mut() {
         group.confirm = false;
     }

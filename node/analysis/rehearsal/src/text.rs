@@ -4,7 +4,7 @@ use crate::estimate::Estimate;
 use crate::input::list;
 use crate::report::{Metric, Metrics, Report, Unit};
 
-/// The metrics that stand for a queue or scenario.
+/// The headline metrics of a queue or scenario.
 pub const HEADLINES: [&str; 5] = ["service_level", "abandon_rate", "asa_s", "occupancy", "lost"];
 
 pub fn summary(report: &Report) -> String {
@@ -41,7 +41,7 @@ pub fn visible_metrics(metrics: &Metrics) -> impl Iterator<Item = &Metric> {
     })
 }
 
-/// Accounts for the rows and columns of the input.
+/// Summarises the rows and columns of the input.
 pub fn input(report: &Report) -> Vec<String> {
     let input = &report.input;
     let skipped: Vec<String> =

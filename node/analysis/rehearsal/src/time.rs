@@ -10,12 +10,12 @@ pub const MINUTE: u64 = 60_000;
 pub const HOUR: u64 = 60 * MINUTE;
 pub const DAY: u64 = 24 * HOUR;
 
-/// Milliseconds of `90`, `90s`, `1m30s`, `1:30` or `0:01:30`.
+/// Parses `90`, `90s`, `1m30s`, `1:30` or `0:01:30` into milliseconds.
 pub fn seconds(text: &str) -> Result<u64, &'static str> {
     duration(text, 1_000.0)
 }
 
-/// The same, where a bare number counts in this unit.
+/// Like [`parse_seconds`], with a bare number in units of `unit_ms`.
 pub fn duration(text: &str, unit_ms: f64) -> Result<u64, &'static str> {
     let with_unit = || {
         let hours = if text.matches(':').count() == 1 { "0:" } else { "" };

@@ -27,13 +27,13 @@ pub struct Caller {
     pub talk_ms: u64,
     pub patience_ms: u64,
     pub unqueued_ms: Option<u64>,
-    /// Uniform in 0..1: chooses among the shares of `--to`.
+    /// Uniform in 0..1: chooses among the weights of `--to`.
     pub route_draw: f64,
     /// Uniform in 0..1: decides whether a callback is accepted.
     pub callback_draw: f64,
 }
 
-/// Further random numbers of a run. Each depends only on its purpose and index, so scenarios stay paired.
+/// Additional random numbers for a run. Each depends only on its purpose and index, so scenarios stay paired.
 #[derive(Clone, Copy)]
 pub struct Dice(u64);
 
@@ -60,12 +60,12 @@ pub struct Traffic {
     pub calls: usize,
     pub start: u64,
     pub end: u64,
-    /// How the file was read.
+    /// Notes on how the file was interpreted.
     pub notes: Vec<String>,
     pub ignored_columns: Vec<String>,
     /// The waits of answered calls are part of their talk times.
     pub has_hidden_waits: bool,
-    /// Recorded talk times by queue; under the empty name, all of them.
+    /// Recorded talk times by queue; the empty name holds all of them.
     talks: BTreeMap<String, Vec<u64>>,
     talk_ms: u64,
     patience_ms: u64,
@@ -148,7 +148,7 @@ impl Traffic {
         Ok(())
     }
 
-    /// Chooses the distributions of what the file leaves open.
+    /// Fits distributions for the values that the file lacks.
     fn fit(&mut self, options: &RehearseOptions) {
         for record in self.list.records.iter().filter(|_| options.talk.is_none()) {
             let Some(talk_ms) = record.talk_ms else {
@@ -161,12 +161,12 @@ impl Traffic {
             }
         }
         self.talk_ms = options.talk.unwrap_or(DEFAULT_MEAN_MS);
-        // The maximum-likelihood mean of exponential patience that answers censor.
+        // Maximum-likelihood mean of exponential patience, with answered calls as censored samples.
         let (_, abandoned, wait_ms) = self.recorded_waits();
         self.patience_ms = options.patience.or(wait_ms.checked_div(abandoned)).unwrap_or(DEFAULT_MEAN_MS);
     }
 
-    /// The calls with a recorded wait, those of them that were abandoned, and their total wait in ms.
+    /// The number of calls with a recorded wait, how many of them were abandoned, and their total wait in ms.
     pub fn recorded_waits(&self) -> (u64, u64, u64) {
         let waits = self.list.records.iter().filter_map(|record| Some((record.is_abandoned, record.wait_ms?)));
         waits.fold((0, 0, 0), |sum, (is_abandoned, ms)| (sum.0 + 1, sum.1 + u64::from(is_abandoned), sum.2 + ms))
@@ -240,7 +240,7 @@ impl Traffic {
         }
     }
 
-    /// The minute in which the busy hour has had a quarter of its calls.
+    /// The minute by which a quarter of the busy hour's calls have arrived.
     pub fn peak(&self) -> u64 {
         let callers = self.draw(0, 0, true);
         let hours = callers

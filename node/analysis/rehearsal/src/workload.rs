@@ -1,4 +1,4 @@
-//! The options for work beyond the file's calls, and warnings about what a rehearsal leaves out.
+//! Options for workload beyond the file's calls, and warnings about what a rehearsal does not model.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,10 +14,10 @@ use crate::{limits, time};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Workload {
-    /// Share of a queue's answered calls that are transferred to another queue. Repeatable
+    /// Percentage of a queue's answered calls that are transferred to another queue. Repeatable
     #[arg(long, value_name = "FROM:TO=PERCENT", value_parser = transfer, help_heading = "Workload")]
     pub transfer: Vec<(String, String, u8)>,
-    /// Share of abandoned and blocked calls that are redialled, up to three times
+    /// Percentage of abandoned and blocked calls that are redialled, up to three times
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u8).range(0..=100), help_heading = "Workload")]
     pub redial_percent: u8,
     /// Mean time until a redial
@@ -26,7 +26,7 @@ pub struct Workload {
     /// Dial this campaign, with a call list of this size. Repeatable
     #[arg(long, value_name = "CAMPAIGN=N", value_parser = volume, help_heading = "Workload")]
     pub leads: Vec<(String, usize)>,
-    /// Share of campaign calls that are answered
+    /// Percentage of campaign calls that are answered
     #[arg(long, value_name = "N", default_value_t = 30, value_parser = clap::value_parser!(u8).range(0..=100), help_heading = "Workload")]
     pub answer_percent: u8,
     /// Mean talk time of campaign calls
@@ -52,7 +52,8 @@ impl Workload {
         Some(to.as_str())
     }
 
-    /// Refuses a name that no site has. One that only the compared site has is the point of the comparison.
+    /// Rejects names that no site defines. A name that only the compared site defines is valid, since it may be what is
+    /// being compared.
     pub fn check(&self, scenarios: &[Scenario]) -> Result<(), OperatorError> {
         let require = |what: &str, name: &str, has: fn(&Site, &str) -> bool| {
             if scenarios.iter().any(|one| has(&one.centre.model.site, name)) {
@@ -105,7 +106,7 @@ impl Workload {
         lines
     }
 
-    /// The rows and columns of the calls that are not played, or played twice.
+    /// Warnings about input rows and columns that are ignored or double-counted.
     pub fn file_warnings(&self, traffic: &Traffic) -> Vec<String> {
         let skipped = traffic.list.skipped.iter();
         let mut warnings: Vec<String> = skipped
@@ -118,7 +119,7 @@ impl Workload {
         warnings
     }
 
-    /// The site's sources of work that these options leave idle.
+    /// Warnings about the site's work sources that these options leave idle.
     pub fn site_warnings(&self, site: &Site, traffic: &Traffic) -> Vec<String> {
         let lacks = |given: &[(String, usize)], name: &str| given.iter().all(|(own, _)| own != name);
         let campaigns = site.records.campaigns.keys().map(CampaignName::as_str);

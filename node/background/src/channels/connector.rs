@@ -1,4 +1,4 @@
-//! What all connectors share: their account, reconnecting with backoff, and the alarm.
+//! Shared connector infrastructure: the account session, reconnection with backoff, and the alarm.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use crate::channels::limits;
 
 const RECONNECT_BACKOFF: Backoff = Backoff::from_secs(1, 60);
 pub(crate) const SECRET_MISSING: &str = "secret missing; reapply the site file with its secret files";
-/// The next step in a connector's alarm.
+/// The remedy shown in a connector's alarm.
 pub(crate) const REMEDY: &str =
     "check the server and the account's credentials and quota; the connector keeps retrying";
 
@@ -30,16 +30,16 @@ pub trait Connector: Sync {
     /// Its name in the alarm, such as `IMAP`.
     const ACTIVITY: &'static str;
 
-    /// Works until something fails. The future is dropped when the actor moves or the account changes.
+    /// Runs until an error occurs. The future is dropped when the actor moves or the account changes.
     fn run(&self, session: &Session) -> impl Future<Output = Result<Infallible, String>> + Send;
 
-    /// The delay that the server asks for in an error.
+    /// The retry delay requested by the server in an error.
     fn retry_after(_error: &str) -> Option<Duration> {
         None
     }
 }
 
-/// An account, as its connector sees it.
+/// A connector's view of an account.
 #[derive(Clone)]
 pub struct Session {
     pub context: Arc<NodeContext>,
@@ -65,7 +65,7 @@ struct Health {
 struct Progress {
     has_succeeded: bool,
     failures: u32,
-    /// The next success is due by then.
+    /// The connector counts as stalled if it has no success by this time.
     deadline: Option<Instant>,
 }
 
@@ -84,7 +84,7 @@ impl Session {
         })
     }
 
-    /// Runs a connector, again after each failure. Never returns.
+    /// Runs a connector, restarting it after each failure. Never returns.
     pub async fn supervise<C: Connector>(&self, connector: C) {
         let health = Health::new(&self.context.conditions, format!("{} {}", self.id, C::ACTIVITY));
         let session = Self { health: Arc::clone(&health), ..self.clone() };
@@ -92,7 +92,7 @@ impl Session {
         loop {
             let attempted = version();
             let backoff = health.watch(connector.run(&session), C::retry_after).await;
-            // A new site version may bring the right password.
+            // A new site version may fix the password, so retry early.
             let reapplied = self.context.cluster.wait_until(|| version() != attempted);
             let _ = tokio::time::timeout(backoff, reapplied).await;
         }
@@ -119,7 +119,7 @@ impl Health {
         Arc::new(Self { conditions: conditions.clone(), key, progress: Mutex::default() })
     }
 
-    /// Awaits the failure or stall of one attempt, and returns the backoff.
+    /// Waits for an attempt to fail or stall, and returns the backoff.
     async fn watch(
         &self,
         attempt: impl Future<Output = Result<Infallible, String>>,
@@ -177,13 +177,13 @@ impl Drop for Health {
 /// The password or secret of an account.
 ///
 /// # Errors
-/// When it is not stored for the account's current server.
+/// Fails if none is stored for the account's current server.
 pub fn secret(context: &NodeContext, site: &Site, id: &AccountId) -> Result<String, String> {
     let secret = context.vault.host_secret(&*context.cluster.rows(), site, &id.secret());
     secret.ok_or_else(|| SECRET_MISSING.to_owned())
 }
 
-/// A refusal as a connector's error.
+/// Converts an API error to a connector error.
 pub(crate) fn reason(refused: ApiError) -> String {
     refused.0.what
 }

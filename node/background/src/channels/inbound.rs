@@ -8,7 +8,7 @@ use strowger_service::{NodeContext, conversation};
 
 use crate::channels::attachment::File;
 
-/// Uploads the files, then commits the message that names them.
+/// Uploads the files, then commits the message that references them.
 pub(crate) async fn store(
     context: &NodeContext,
     mut inbound: InboundMessage,
@@ -32,7 +32,7 @@ pub(crate) async fn attach(
     Ok(())
 }
 
-/// Anticipates a refusal, so that retries do not fill the disk with orphaned uploads.
+/// Checks the limits before uploading, so that retries do not fill the disk with orphaned uploads.
 pub(crate) fn check(context: &NodeContext, inbound: &InboundMessage, files: &[File]) -> Result<(), OperatorError> {
     if files.is_empty() {
         return Ok(());

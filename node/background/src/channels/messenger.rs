@@ -105,7 +105,7 @@ impl Receipt {
 /// Posts the outbox to the bridge, at least once.
 #[derive(Default)]
 pub(crate) struct Webhook {
-    /// With the secret that it signs with, which can change without a restart of the connector.
+    /// Cached with its signing secret, which can change without a connector restart.
     client: Mutex<Option<(String, Arc<WebhookClient>)>>,
 }
 

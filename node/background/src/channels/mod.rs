@@ -23,7 +23,7 @@ use tokio_util::task::AbortOnDropHandle;
 use crate::channels::connector::Session;
 pub use crate::channels::email::unsubscribe::Subscriber;
 
-/// Lets this node's connector actors work on the current runtime, where parsing a large message delays no call.
+/// Makes this node's connector actors run on the current runtime, where parsing a large message cannot delay calls.
 pub fn install(context: &Arc<NodeContext>) {
     let Some(host) = context.gauges.actors() else {
         return;

@@ -17,7 +17,7 @@ use crate::jobs::{Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, 
 
 /// The protocol that sends an account's messages, one at a time.
 pub(crate) trait Transport: Send + Sync + 'static {
-    /// Its name in the alarm.
+    /// The protocol name shown in the alarm.
     const PROTOCOL: &'static str;
     /// The receiver deduplicates, so a message with an unknown outcome is sent again.
     const DEDUPLICATES: bool = false;
@@ -77,9 +77,9 @@ impl Session {
 struct Outbox<T> {
     session: Session,
     transport: T,
-    /// From `fetch` to `run`.
+    /// Passed from `fetch` to `run`.
     claimed: Mutex<Option<(ConversationRow, Message)>>,
-    /// From `run` to `settle`.
+    /// Passed from `run` to `settle`.
     provider_ids: Mutex<Vec<String>>,
     receipts: Mutex<ReceiptMonitor>,
     probe_at: Mutex<Instant>,
@@ -156,7 +156,7 @@ impl<T: Transport> Outbox<T> {
         self.check_receipts()?;
         let claim = conversation::claim(&session.context, &session.id, 1, limits::CLAIM_LEASE, T::DEDUPLICATES);
         let Ok(mut claimed) = claim.await else {
-            // The cluster's fault must not open the provider's breaker.
+            // A cluster error must not open the provider's circuit breaker.
             tokio::time::sleep(limits::CLAIM_RETRY).await;
             return Ok(None);
         };

@@ -163,7 +163,7 @@ impl ActionQueue {
             shown.name = None;
             shown.call_back_to.clone_from(&shown.number);
         }
-        // Stable across retries, and fit for a header whatever the action's name is.
+        // Stable across retries, and a valid header value regardless of the action's name.
         let seed = format!("{} {} {}", case.id, case.opened_at.0, job.item);
         let id = format!("act_{:.32}", blake3::hash(seed.as_bytes()).to_hex().as_str());
         let body =
@@ -184,7 +184,8 @@ impl ActionQueue {
     }
 }
 
-/// A server or gateway error can follow the receiver's commit. Only 503 promises that nothing was done.
+/// A server or gateway error can occur after the receiver has committed. Only 503 guarantees that the request was not
+/// processed.
 fn classify(action: &CaseAction, failure: Failure) -> Failure {
     let is_ambiguous = failure.message.starts_with("HTTP 5") && !failure.message.starts_with("HTTP 503");
     if is_ambiguous && !action.is_idempotent {
@@ -193,7 +194,7 @@ fn classify(action: &CaseAction, failure: Failure) -> Failure {
     failure
 }
 
-/// Converts a response to case fields. One that it omits is cleared, so that no stale value meets a condition.
+/// Converts a response to case fields. Omitted fields are cleared, so that a stale value cannot satisfy a condition.
 fn stored_fields(
     (site, spec): (&Site, &CaseSpec),
     action: &CaseAction,

@@ -1,9 +1,9 @@
-//! Sorts all customers anew after a change of the rules in the site, after an import if there is a segment of the best,
-//! and once a day, because time passes.
+//! Re-segments all customers after a rule change, after an import if there are percentile segments, and daily for
+//! time-based rules.
 //!
-//! The leader works them out from its copy of the rows and commits what has changed, some customers at a time. How far
-//! it has come is committed as well: the next leader goes on there. Calls go before: while there are any, the work
-//! rests as long as it has lasted. It rests longer while a file is imported: those customers are sorted as they come.
+//! The leader computes segments from its replica and commits the changes in batches, together with a checkpoint from
+//! which the next leader resumes. Calls have priority: while any are active, the job pauses for as long as each batch
+//! took. It pauses longer during an import, which segments its own customers as they arrive.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -23,10 +23,10 @@ use tokio::runtime::Handle;
 
 use crate::crm::{limits, propose_paced};
 
-/// The work has ended early: another node goes on, or this one later.
+/// The run was interrupted; this node or the next leader resumes it.
 struct Left;
 
-/// Sorts customers for ever, as long as this node leads.
+/// Runs segmentation while this node leads.
 pub async fn run(context: Arc<NodeContext>) {
     let mut every = crate::ticker(limits::SORT_LOOK);
     loop {
@@ -40,8 +40,7 @@ pub async fn run(context: Arc<NodeContext>) {
     }
 }
 
-/// Goes on with sorting all customers, if this node leads and they are not sorted. A look at all of them begins with
-/// one turn, and the next one goes through with it.
+/// Advances segmentation if this node leads and a round is due. One call begins a round, and the next one runs it.
 pub async fn run_once(context: &Arc<NodeContext>) {
     if !is_active_leader(context) {
         return;
@@ -56,7 +55,7 @@ pub async fn run_once(context: &Arc<NodeContext>) {
         let sorting = task::spawn_blocking(move || {
             let sorter =
                 Sorter { rows: own.cluster.rows(), runtime: Handle::current(), context: &own, version, site: &site };
-            // If it was left, the next turn goes on.
+            // An interrupted run resumes on the next tick.
             let _ = sorter.sort();
         });
         if let Err(error) = sorting.await {
@@ -65,7 +64,7 @@ pub async fn run_once(context: &Arc<NodeContext>) {
     }
 }
 
-/// Sorts the customers of a site, on a thread that may block.
+/// Segments a site's customers on a blocking thread.
 struct Sorter<'o> {
     context: &'o NodeContext,
     runtime: Handle,
@@ -79,8 +78,8 @@ impl Sorter<'_> {
         let imported_at = last_import(&*self.rows, &self.site.tenant);
         let wanted = SegmentationRound::for_site(self.site, self.context.now(), imported_at);
         match read_segmentation(&*self.rows, &self.site.tenant) {
-            // One that lasts beyond midnight, or during which a file was imported, is ended first. With a file every
-            // few minutes it would otherwise never end.
+            // A round in progress is finished first, even after midnight or an import. Otherwise frequent imports would
+            // restart it forever.
             Some(row) if row.ended_at.is_none() && row.round.rules == wanted.rules => self.go_on(&row),
             Some(row) if row.round.covers(&wanted) => Ok(()),
             Some(row) => self.begin(wanted, &row.thresholds),
@@ -88,14 +87,14 @@ impl Sorter<'_> {
         }
     }
 
-    /// True if nobody is there to be sorted.
+    /// True if the tenant has no customers.
     fn is_empty(&self) -> bool {
         let all = keys::customers(&self.site.tenant);
         let first = self.rows.scan(Table::Customer, &all, None, 1);
         first.is_empty()
     }
 
-    /// Begins with the first customer. Before that, it looks from which values on customers are among the best.
+    /// Starts a round, after computing the thresholds of any percentile segments.
     fn begin(&self, round: SegmentationRound, before: &Thresholds) -> Result<(), Left> {
         if self.is_empty() {
             return Ok(());
@@ -110,7 +109,7 @@ impl Sorter<'_> {
         self.commit(SegmentationStep::Begin { round, thresholds })
     }
 
-    /// Goes on behind the last customer who was looked at, until nobody is left.
+    /// Resumes after the last scanned customer, and runs the round to completion.
     fn go_on(&self, row: &SegmentationRow) -> Result<(), Left> {
         let rules = SegmentationRules::new(self.site, &row.thresholds);
         let mut portion = SegmentationBatch::resume_from(row, applied_index(&*self.rows));
@@ -131,7 +130,7 @@ impl Sorter<'_> {
         }
     }
 
-    /// Does some work, and rests afterwards if there are calls or an import.
+    /// Runs `work`, then pauses if calls or an import are active.
     fn work<T>(&self, work: impl FnOnce() -> T) -> Result<T, Left> {
         let is_in_force = || {
             let state = self.context.state.read();
@@ -162,7 +161,8 @@ impl Sorter<'_> {
         let committing = self.context.stop.run_until_cancelled(committing);
         match self.runtime.block_on(committing) {
             Some(Ok(Reply::Done)) => Ok(()),
-            // Another node has gone on, or another site is in force. Without an answer, the rows say how far it is.
+            // Another node has advanced the round, or the site has changed. If the outcome is unknown, the next run
+            // reads the committed checkpoint.
             Some(Ok(_) | Err(_)) | None => Err(Left),
         }
     }

@@ -1,4 +1,4 @@
-//! Dead letters of webhooks and CRMs below feature level 3, which has job rows instead.
+//! Dead letters of webhooks and CRM write-backs below feature level 3. From level 3, job rows replace them.
 
 use strowger_model::command::{Command, Reply};
 use strowger_model::ids::TenantId;

@@ -1,4 +1,4 @@
-//! Sends notifications and reports through the mail server of the node file.
+//! Sends notifications and reports through the mail server configured in the node file.
 
 use lettre::message::header::ContentType;
 use lettre::message::{Attachment, Mailbox, MultiPart, SinglePart};
@@ -19,7 +19,7 @@ pub struct SmtpSender {
 
 pub struct EmailAttachment {
     pub name: String,
-    /// Its type, such as `text/csv`.
+    /// The MIME type, such as `text/csv`.
     pub kind: &'static str,
     pub bytes: Vec<u8>,
 }
@@ -72,10 +72,10 @@ impl SmtpSender {
     }
 }
 
-/// Connects the node's sender. Jobs do this before their claim, so that an outage leaves no outcome unknown.
+/// Connects the node's sender. Jobs do this before their claim, so that an outage cannot cause an unknown outcome.
 ///
 /// # Errors
-/// A provider fault, also if the node has no sender.
+/// A provider fault, including when the node has no sender.
 pub async fn connect(sender: Option<&SmtpSender>) -> Result<&SmtpSender, Failure> {
     let sender = sender.ok_or_else(|| Failure::provider("no mail server is configured in the node file"))?;
     sender.check().await.map(|()| sender)

@@ -1,5 +1,5 @@
-//! Sends one event to an address, signed as the specification "Standard Webhooks" says, for which
-//! libraries exist in many languages.
+//! Posts an event to a URL, signed according to the Standard Webhooks specification, which has libraries in many
+//! languages.
 
 use std::io::Read;
 use std::time::SystemTime;
@@ -18,13 +18,13 @@ use crate::delivery::limits;
 
 #[derive(Clone, Debug)]
 pub struct WebhookMessage {
-    /// Stays the same if the event is sent again.
+    /// Stable across retries.
     pub id: String,
     /// The event, as JSON.
     pub body: String,
 }
 
-/// An address and the secret with which its messages are signed.
+/// A webhook URL and its signing key.
 pub struct WebhookClient {
     client: Client,
     url: String,
@@ -32,8 +32,8 @@ pub struct WebhookClient {
 }
 
 impl WebhookClient {
-    /// The address `url`. Unless `inside`, nothing is sent to this machine or into private networks.
-    /// Without `authorities`, the system's CA store applies.
+    /// Loopback and private destinations are refused unless `allow_private` is set. Without `authorities`, the system's
+    /// CA store applies.
     pub fn new(url: &str, key: Vec<u8>, inside: bool, authorities: &[CertificateDer<'_>]) -> Self {
         let destinations = if inside { Destinations::Any } else { Destinations::Public };
         Self { client: Client::new(authorities, destinations), url: url.to_owned(), key }
@@ -56,18 +56,18 @@ impl WebhookClient {
         self
     }
 
-    /// Sends a message. Blocks until it is answered, at most for [`limits::WEBHOOK_ANSWER`].
+    /// Sends a message, and blocks for at most [`limits::WEBHOOK_TIMEOUT`].
     ///
     /// # Errors
-    /// Any response but 2xx, or none.
+    /// A non-2xx response, or no response.
     pub fn send(&self, message: &WebhookMessage) -> Result<(), Failure> {
         self.request(message).map(drop)
     }
 
-    /// The same, and returns the response body, up to [`limits::WEBHOOK_ANSWER_BYTES`].
+    /// Like [`Self::send`], but returns the response body, up to [`limits::WEBHOOK_RESPONSE_BYTES`].
     ///
     /// # Errors
-    /// Any response but 2xx, or none.
+    /// A non-2xx response, or no response.
     pub fn request(&self, message: &WebhookMessage) -> Result<Vec<u8>, Failure> {
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
         let seconds = now.map_or(0, |since| since.as_secs()).to_string();
@@ -117,7 +117,7 @@ mod tests {
 
     #[test]
     fn messages_are_signed_as_the_specification_says() {
-        // Its own example.
+        // The specification's test vector.
         let made = signing_key("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").expect("base64");
         let id = "msg_p5jXN8AQM9LWM0D4loKWxJek";
         let own = signature(&made, id, "1614265330", "{\"test\": 2432232314}");

@@ -1,20 +1,20 @@
-//! The limits of this crate, each with its reason, beside those that the daemon shares.
+//! Limits and timeouts of outbound delivery, in addition to the daemon's shared limits.
 
 use std::time::Duration;
 
 pub use strowger_platform::limits::*;
 
-/// Bytes of such an answer that are read; a receiver that sends more is not heard to the end.
+/// Bytes read of a webhook response; the rest is discarded.
 pub const WEBHOOK_ANSWER_BYTES: u64 = 16_384;
 
 pub const SMTP_REPLY_TIMEOUT: Duration = Duration::from_secs(60);
-/// The timeout of `NOOP` and `RSET`. Missing it costs only a new connection.
+/// Timeout for `NOOP` and `RSET`. Exceeding it only costs a reconnect.
 pub const SMTP_NOOP_TIMEOUT: Duration = Duration::from_secs(10);
-/// The timeout for transferring an e-mail and getting the server's verdict.
+/// Timeout for transferring an e-mail and receiving the final reply.
 pub const SMTP_TRANSFER_TIMEOUT: Duration = Duration::from_secs(300);
 /// How long probes of a failing account share a connection. Gmail blocks accounts that log in too often.
 pub const SMTP_PROBE_SESSION: Duration = Duration::from_secs(120);
 /// How long the connection for notifications stays idle. Exchange Online allows a mailbox three connections.
 pub const NOTIFICATION_IDLE_TIMEOUT: Duration = Duration::from_secs(2);
-/// The replies before STARTTLS together. A server that sends more is disconnected.
+/// Total size of the replies before STARTTLS. A server that sends more is disconnected.
 pub const SMTP_PLAINTEXT_BYTES: u64 = 64 << 10;

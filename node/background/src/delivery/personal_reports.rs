@@ -87,7 +87,7 @@ fn read_marker(folder: &Path, name: &str) -> io::Result<Option<(u64, Provenance)
     }
 }
 
-/// It is private, because its hashes could confirm a guess at a value's holder.
+/// The marker is owner-only, because its hashes could confirm a guess about who a value belongs to.
 fn write_marker(folder: &Path, name: &str, erasure: u64, provenance: &Provenance) -> io::Result<()> {
     let staged = folder.join(format!(".{name}.staged"));
     let mut file = File::options().write(true).create(true).truncate(true).mode(0o600).open(&staged)?;

@@ -1,4 +1,4 @@
-//! The contents of reports: the columns, and how each figure is counted, in words.
+//! Report columns, and the definitions of their statistics.
 
 use std::collections::BTreeSet;
 
@@ -11,21 +11,21 @@ fn column(title: impl Into<String>, field: impl Into<String>, kind: Kind) -> Col
     Column { title: title.into(), field: field.into(), kind }
 }
 
-/// The outcomes and groups of outcomes in some figures.
+/// All outcomes and outcome groups in `stats`.
 fn outcomes(figures: &CallStats) -> impl Iterator<Item = &OutcomeCount> {
     let groups = figures.outcomes.iter();
     groups.flat_map(|group| std::iter::once(group).chain(&group.below))
 }
 
-/// The field with the number of calls that have an outcome. The interface has no field with a blank.
+/// The field for an outcome's call count. It contains a space, so it cannot collide with an API field.
 fn field_of(outcome: &str) -> String {
     format!("outcome {outcome}")
 }
 
-/// A row of figures: the fields of the interface, and one for each outcome.
+/// A statistics row: the API fields, plus one field per outcome and pause reason.
 pub fn row(figures: &CallStats) -> Result<Value, serde_json::Error> {
     let mut row = serde_json::to_value(figures)?;
-    // Calls enter queues only; what an agent is offered are offers.
+    // Only queues have offered calls; for agents and teams, the column counts offers.
     if matches!(figures.of.as_str(), "agent" | "agent_channel" | "team") {
         row["offered"] = figures.offers.into();
     }
@@ -38,7 +38,7 @@ pub fn row(figures: &CallStats) -> Result<Value, serde_json::Error> {
     Ok(row)
 }
 
-/// The columns of these figures, with the formula of the service level beside the number. Each outcome has one.
+/// The columns of a statistics report, including the service level formula and one column per outcome.
 pub fn stats_columns(list: &[CallStats]) -> Vec<Column> {
     let mut columns = vec![
         column("From", "from_at", Kind::Time),

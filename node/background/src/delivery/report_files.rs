@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use strowger_service::NodeContext;
 
-/// The beginning of the names of files that are not complete.
+/// File name prefix of reports that are still being written.
 pub const UNFINISHED: &str = ".unfinished-";
 
 pub fn report_dir(context: &NodeContext) -> PathBuf {
@@ -13,7 +13,7 @@ pub fn report_dir(context: &NodeContext) -> PathBuf {
     data.join("reports")
 }
 
-/// A complete file that has no name yet. It goes with this value, also when nobody waits for it any more.
+/// A finished report under a temporary name. It is deleted on drop, so a cancelled request leaves no file.
 #[derive(Debug)]
 pub struct TempReport(pub PathBuf);
 
@@ -25,7 +25,7 @@ impl TempReport {
 
 impl Drop for TempReport {
     fn drop(&mut self) {
-        // One that stays is removed when the node starts again. One that got a name is not here any more.
+        // Leftovers are removed at startup, and a renamed file no longer exists at this path.
         let _ = std::fs::remove_file(&self.0);
     }
 }

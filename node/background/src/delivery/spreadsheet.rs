@@ -1,8 +1,7 @@
-//! Writes a table into a file for spreadsheets: an Excel workbook, or CSV.
+//! Writes a table as an Excel workbook or CSV file.
 //!
-//! Rows go to the disk as they come, so that a long table takes no more memory than a short one. Names and
-//! numbers come from callers: text that a spreadsheet would take for a formula begins with an apostrophe in
-//! CSV, and is marked as text in a workbook.
+//! Rows are streamed to disk, so memory use is constant. Names and numbers come from callers, so formula injection is
+//! prevented: such text gets a leading apostrophe in CSV, and is typed as text in a workbook.
 
 use std::fs::File;
 use std::io::{BufWriter, Write};
@@ -14,17 +13,17 @@ use rust_xlsxwriter::{Format, Workbook, Worksheet, XlsxError};
 use serde_json::Value;
 use strowger_model::site::ReportFormat;
 
-/// How the values of a column are shown.
+/// The display format of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     Text,
-    /// RFC 3339, shown by the clock of the tenant.
+    /// RFC 3339, shown in the tenant's time zone.
     Time,
     /// Milliseconds, shown in seconds.
     Duration,
-    /// Thousandths, shown in per cent.
+    /// Per mille, shown as a percentage.
     Share,
-    /// A whole number.
+    /// An integer.
     Number,
     /// A text or any number, unconverted.
     Any,
@@ -33,12 +32,11 @@ pub enum Kind {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Column {
     pub title: String,
-    /// The field of the objects.
+    /// The JSON field that holds the value.
     pub field: String,
     pub kind: Kind,
 }
 
-/// A value on its way into a cell.
 #[derive(Clone, Debug, PartialEq)]
 enum Cell {
     Empty,
@@ -54,7 +52,7 @@ impl Cell {
         let cell = match kind {
             Kind::Any if value.is_number() => value.as_f64().map(Self::Number),
             Kind::Text | Kind::Any => value.as_str().map(|text| {
-                // Excel takes no longer texts, and callers may write anything.
+                // Excel limits the cell length, and the text is untrusted.
                 let text = text.chars().take(TEXT_LETTERS);
                 Self::Text(text.map(|one| if one.is_control() { ' ' } else { one }).collect())
             }),
@@ -65,7 +63,7 @@ impl Cell {
             }),
             Kind::Duration => {
                 let ms = value.as_u64();
-                // Whole seconds, as lists show them.
+                // Truncated to whole seconds, as in list views.
                 ms.map(|ms| Self::Number(number(ms / 1_000)))
             }
             Kind::Share => value.as_u64().map(|share| Self::Number(number(share) / 10.0)),
@@ -75,10 +73,10 @@ impl Cell {
     }
 }
 
-/// Letters in a cell of Excel.
+/// Excel's maximum cell length.
 const TEXT_LETTERS: usize = 32_767;
 
-/// A file that is being written.
+/// A streaming spreadsheet writer.
 pub struct Sheet {
     columns: Vec<Column>,
     zone: TimeZone,
@@ -91,7 +89,7 @@ enum Rows {
 }
 
 impl Sheet {
-    /// Begins the file at `path`. `name` is that of the table within a workbook.
+    /// Creates the file at `path`. `name` is the worksheet name in a workbook.
     pub fn create(
         path: &Path,
         format: ReportFormat,
@@ -113,7 +111,7 @@ impl Sheet {
         Ok(Self { columns, zone: zone.clone(), rows: rows? })
     }
 
-    /// Adds a row for an object of the interface.
+    /// Adds a row for an API object.
     pub fn add(&mut self, object: &Value) -> Result<(), String> {
         let zone = &self.zone;
         let cells = self.columns.iter().map(|column| {
@@ -129,7 +127,7 @@ impl Sheet {
         }
     }
 
-    /// Completes the file at `path`. A workbook gets a second table with these words about the first.
+    /// Finishes the file at `path`. A workbook gets a second worksheet with the column definitions.
     pub fn finish(self, path: &Path, words: &[(String, String)]) -> Result<(), String> {
         match self.rows {
             Rows::Excel(excel) => excel.save(path, words).map_err(|why| why.to_string()),
@@ -138,8 +136,7 @@ impl Sheet {
     }
 }
 
-/// The separator of the fields of a CSV file, as Excel expects it where people live by a time zone. Where
-/// that is a semicolon, numbers have a comma.
+/// The CSV delimiter that Excel expects in the time zone's locale. A semicolon implies a decimal comma.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Separator {
     Comma,
@@ -163,7 +160,7 @@ fn begin_csv(
     columns: &[Column],
 ) -> Result<csv::Writer<BufWriter<File>>, std::io::Error> {
     let mut file = BufWriter::new(File::create(path)?);
-    // The mark by which Excel recognises UTF-8.
+    // Excel needs the BOM to recognise UTF-8.
     file.write_all("\u{feff}".as_bytes())?;
     let between = match separator {
         Separator::Comma => b',',
@@ -193,7 +190,7 @@ fn csv_text(cell: Cell, separator: Separator) -> String {
     }
 }
 
-/// A workbook. Its rows wait in a temporary file beside it.
+/// A workbook, whose rows are buffered in a temporary file in the same directory.
 struct Excel {
     book: Workbook,
     sheet: Worksheet,
@@ -201,7 +198,7 @@ struct Excel {
     time: Format,
 }
 
-/// Seconds since 1970 as Excel counts time: in days, of which 25,569 had passed by then.
+/// Converts Unix seconds to an Excel serial date, in which 1970-01-01 is day 25,569.
 fn days(seconds: i64) -> f64 {
     const DAY: i64 = 86_400;
     let whole = i32::try_from(seconds.div_euclid(DAY)).unwrap_or(i32::MAX);

@@ -9,7 +9,7 @@ use strowger_model::ports::RowsRead;
 use strowger_service::{NodeContext, view};
 use strowger_state::crm::participant::Participation;
 
-/// What the customer may see: of side threads, only our own messages, without their recipients.
+/// The messages disclosed to the customer. Side threads include only our own messages, without their recipients.
 pub(crate) fn messages<'r>(rows: &'r dyn RowsRead, row: &'r ConversationRow) -> impl Iterator<Item = Message> + 'r {
     all_messages(rows, row).filter(|message| !is_withheld(message)).map(|mut message| {
         let envelope = &mut *message.content.envelope;
@@ -30,7 +30,7 @@ pub(crate) fn withheld_files(rows: &dyn RowsRead, row: &ConversationRow) -> BTre
     ids
 }
 
-/// A message in somebody else's conversation. Only its author gets the content, and without quotations.
+/// A message in another party's conversation. The content is disclosed only to its author, without quoted text.
 pub(crate) fn describe_participation(one: &Participation) -> Value {
     let (at, content) = (one.message.at.rfc3339(), &one.message.content);
     if !one.is_author {
@@ -52,7 +52,7 @@ fn all_messages<'r>(rows: &'r dyn RowsRead, row: &'r ConversationRow) -> impl It
     (1..=row.messages).filter_map(move |seq| read::message(rows, MessageId { conversation, seq }))
 }
 
-/// The path of an attachment in the archive. Its name is the sender's, so it cannot be trusted.
+/// The path of an attachment in the archive. The file name comes from the sender, so it is sanitised.
 pub(crate) fn path(file: &Attachment) -> String {
     let name = file.name.replace(|letter: char| !letter.is_alphanumeric() && letter != '.', "_");
     format!("attachments/{}-{}", file.id, &name[name.floor_char_boundary(name.len().saturating_sub(100))..])

@@ -1,8 +1,8 @@
-//! Everything that the exchange has about a person, in one ZIP file: `index.html` to read, `data.json` for programs,
-//! and the sound of recordings and messages.
+//! Exports all of a subject's data as a ZIP archive: a human-readable `index.html`, a machine-readable `data.json`, and
+//! the audio of recordings and voicemail.
 //!
-//! It is written while it is read, so that it takes little memory however much there is. What is written about other
-//! people is left out, also if a number of the person stands in it.
+//! The archive is streamed, so memory use stays low regardless of its size. Data about other people is excluded, even
+//! if it contains one of the subject's numbers.
 
 use std::collections::BTreeSet;
 use std::io::{self, BufWriter, Write};
@@ -57,7 +57,7 @@ use super::page::Page;
 use crate::gdpr::subject::{Subject, conversations_of};
 use crate::gdpr::{conversations, limits};
 
-/// The parts of the file: the name for programs, the title, and an explanation.
+/// The sections of the export: JSON key, title and description.
 const PARTS: [(&str, &str, &str); 18] = [
     ("customer", "Customer record", "The details we hold about you."),
     ("versions", "Change history", "Previous versions, with the time of each change."),
@@ -83,7 +83,7 @@ const PARTS: [(&str, &str, &str); 18] = [
     ("other", "Other data", "Such as rejected import rows, undelivered notifications and staff requests for help."),
 ];
 
-/// The part with a table's rows; `None` if they are read by key, with their customer, conversation or call.
+/// The section for a table's rows; `None` if they are read by key, with their customer, conversation or call.
 fn part_of(table: Table) -> Option<&'static str> {
     Some(match table {
         Table::Customer
@@ -111,10 +111,10 @@ fn part_of(table: Table) -> Option<&'static str> {
     })
 }
 
-/// The pieces of a file, as they are written.
+/// The archive as a stream of chunks.
 pub type ExportChunks = mpsc::Receiver<io::Result<Bytes>>;
 
-/// Begins to write the file of a person, and gives its pieces. `place` is given back at its end.
+/// Starts an export, and returns its chunks. `permit` is released when it ends.
 pub fn spawn_export(
     context: Arc<NodeContext>,
     subject: Subject,
@@ -127,7 +127,7 @@ pub fn spawn_export(
         let written = at_low_priority(|| Dossier::new(&context, &subject, handle).write(pipe.clone()));
         if let Err(why) = written {
             tracing::warn!(%why, "GDPR export aborted");
-            // Without this the reader would take it for complete.
+            // Otherwise the client would take the truncated archive for complete.
             let _ = pipe.give(Err(why));
         }
         drop(place);
@@ -135,7 +135,7 @@ pub fn spawn_export(
     (pieces, producer)
 }
 
-/// Gives bytes to a reader who may be slow.
+/// A blocking writer into a channel, with backpressure from the client.
 #[derive(Clone)]
 struct Pipe {
     give: mpsc::Sender<io::Result<Bytes>>,
@@ -181,7 +181,7 @@ fn may_hear(subject: &Subject, mailbox: &MailboxName) -> bool {
     subject.hears_all || spec.is_some_and(|spec| matches!(spec.owner, MailboxOwner::Queue(_)))
 }
 
-/// The texts in a stored row, each with its field.
+/// The strings in a stored row, with their field names.
 fn texts(row: &[u8]) -> BTreeSet<(String, String)> {
     let mut texts = BTreeSet::new();
     rewrite_strings(row, |field, text| {
@@ -191,7 +191,7 @@ fn texts(row: &[u8]) -> BTreeSet<(String, String)> {
     texts
 }
 
-/// All that there is about a person.
+/// Collects and writes a subject's data.
 struct Dossier<'a> {
     context: &'a NodeContext,
     subject: &'a Subject,
@@ -275,7 +275,7 @@ impl<'a> Dossier<'a> {
         file.finish()?.into_inner().flush()
     }
 
-    /// Writes the sound of all recordings and messages, and returns what there is about each.
+    /// Writes the audio of all recordings and voicemail, and returns their metadata.
     fn write_sounds(&self, file: &mut Archived) -> io::Result<Vec<Value>> {
         let mut told = Vec::new();
         let calls = self.found_in::<RecordingRow>(Table::Recording).filter(|row| !row.is_message);
@@ -330,7 +330,7 @@ impl<'a> Dossier<'a> {
         }
         let messages = self.conversations.iter().flat_map(|row| conversations::messages(&*self.rows, row));
         let mut written = BTreeSet::new();
-        // Those of drafts, and uploads that were never sent, are in no message.
+        // Draft attachments and unsent uploads belong to no message.
         let stored = self.found_in::<AttachmentRow>(Table::Attachment).map(|row| row.file);
         for file in messages
             .flat_map(|message| message.content.attachments)
@@ -374,7 +374,7 @@ impl<'a> Dossier<'a> {
         })
     }
 
-    /// Gives everything in a part, one after the other.
+    /// Calls `emit` for each item of a section.
     fn each(&self, part: &str, give: &mut dyn FnMut(Value) -> io::Result<()>) -> io::Result<()> {
         let (rows, tenant) = (&*self.rows, &self.subject.tenant);
         match (part, &self.subject.person.customer) {
@@ -411,7 +411,7 @@ impl<'a> Dossier<'a> {
         }
     }
 
-    /// The content of a row that was found; `None` if it is gone since.
+    /// The JSON view of a matched row; `None` if it has since been deleted.
     fn told(&self, table: Table, key: &[u8]) -> Option<Value> {
         let (rows, tenant) = (&*self.rows, &self.subject.tenant);
         let stored = &rows.get(table, key)?;
@@ -490,7 +490,7 @@ impl<'a> Dossier<'a> {
         })
     }
 
-    /// For a table without a view: the texts that an erasure would remove, and nothing about others.
+    /// For a table without a view: only the strings that an erasure would remove, which excludes other people's data.
     fn erasable_texts(&self, table: Table, key: &[u8], stored: &[u8]) -> Value {
         let is_mention = tables::declaration(table).personal_data() == PersonalData::Mentioned;
         let erased = match self.subject.traces().action_for(&*self.rows, table, key, stored) {

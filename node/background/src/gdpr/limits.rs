@@ -1,37 +1,36 @@
-//! The limits of this crate, each with its reason, beside those that the daemon shares.
+//! Limits and intervals of GDPR export and erasure, in addition to the daemon's shared limits.
 
 use std::time::Duration;
 
 pub use strowger_platform::limits::*;
 
-/// How often the leader looks whether somebody is to be erased. It also waits so long for the end of a call with that
-/// person.
+/// How often the leader polls for pending erasures, and for the end of a call with the subject.
 pub const ERASURE_LOOK: Duration = Duration::from_secs(1);
 
-/// Pause after each portion of erased rows, so that calls get their turn in the log.
+/// Pause after each batch of erased rows, so that calls are not starved in the Raft log.
 pub const ERASURE_PAUSE: Duration = Duration::from_millis(50);
 
-/// Rows that are read at once when a person is looked for.
+/// Rows read per page of an erasure scan.
 pub const ERASURE_PAGE: usize = 1_000;
 
-/// How far a search has come is committed at least this often. The next leader repeats no more than that.
+/// Maximum interval between scan checkpoints, which bounds the work that the next leader repeats.
 pub const ERASURE_NOTED: Duration = Duration::from_secs(10);
 
-/// How often a node looks whether erased data is to leave its disk, and how often it tries that again.
+/// How often a node checks whether a disk wipe is due, and retries a failed one.
 pub const WIPE_EVERY: Duration = Duration::from_secs(60);
 
-/// Erased data leaves the disk so long after the last row about the person, ms. By then the sound of recordings is
-/// deleted, and what others erase meanwhile goes with it.
+/// Delay between erasing a subject's last row and the disk wipe. By then the recording audio is deleted, and other
+/// erasures in this window share the wipe.
 pub const WIPE_AFTER_MS: u64 = 10 * 60_000;
 
-/// A node waits so long at most for those with lower numbers: its disk is busy for a while.
+/// Maximum wait for nodes with lower ids. Wipes are staggered because they are disk-intensive.
 pub const WIPE_TURN_MS: u64 = 2 * 3_600_000;
 
-/// The nodes wait so long at most for one that is down. After that it needs a copy of everything when it is back.
+/// Maximum wait for a node that is down. After that, it needs a full snapshot when it returns.
 pub const WIPE_DOWN_MS: u64 = 12 * 3_600_000;
 
-/// How often a node looks for single rows that were erased later, such as a recording that had to be kept before.
+/// How often a node checks for rows that were erased late, such as a recording that was under a retention hold.
 pub const WIPE_LATE: Duration = Duration::from_secs(12 * 3_600);
 
-/// Calls, events or entries of the audit trail in the file that a person gets; of more, the first.
+/// Maximum calls, events or audit entries in an export; further ones are omitted.
 pub const PERSON_ROWS_MAX: usize = 200_000;

@@ -1,4 +1,4 @@
-//! What an erasure does not cover, and how the operator can reach it.
+//! Data that an erasure does not cover, and the manual steps to remove it.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use crate::gdpr::subject::Subject;
 
 const ROWS: &str = "unlinked calls, conversations and campaign tasks";
 
-/// Each action with its instructions. With `rows`, it omits the addresses that no other client has rows of.
+/// The required actions, with instructions. Given `rows`, addresses for which no other client has rows are omitted.
 pub fn manual_actions(subject: &Subject, rows: Option<&dyn RowsRead>) -> Vec<(ManualAction, String)> {
     let (site, person) = (&*subject.site, &subject.person);
     let mut found = Vec::new();
@@ -58,7 +58,7 @@ fn remedy(address: &str) -> String {
     format!("export or erase them with {flag} {address} --unlinked [--client NAME]")
 }
 
-/// The unshared addresses of a client's customer that other clients have unlinked rows of, or may have.
+/// The unshared addresses of a client's customer for which other clients have, or may have, unlinked rows.
 fn in_other_clients(subject: &Subject, rows: Option<&dyn RowsRead>) -> BTreeSet<String> {
     let (site, person) = (&*subject.site, &subject.person);
     if person.client().is_none_or(|own| site.clients.keys().all(|client| client == own)) {

@@ -2,13 +2,13 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`export`] | everything about a person, in one file |
-//! | `page` | the same as a page to read |
-//! | [`search`] | finds the rows that speak of somebody who is being erased |
-//! | [`subject`] | the person whom a request is about |
-//! | [`wipe`] | sees that erased data leaves the disk of this node |
+//! | [`export`] | exports all of a subject's data as one archive |
+//! | `page` | renders the export as HTML |
+//! | [`search`] | finds the rows that refer to a subject being erased |
+//! | [`subject`] | identifies the subject of a request |
+//! | [`wipe`] | purges erased data from this node's disk |
 //!
-//! The fate of each row is decided when it is erased (`strowger_state::crm::personal_data`).
+//! Whether a row is deleted, redacted or kept is decided at erasure time (`strowger_state::crm::personal_data`).
 
 mod conversations;
 pub mod export;

@@ -1,6 +1,6 @@
-//! All that a company has about somebody, as a page to read: one file that needs no other.
+//! Renders a data export as one self-contained HTML page.
 //!
-//! Each thing is one line that opens. Its parts have the names of the interface, written as words.
+//! Each item is a collapsible line, whose labels are derived from the API field names.
 
 use std::io::{self, BufWriter, Write};
 
@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 
 use crate::channels::email::html;
 
-/// Fields that make up the line of a thing, in this order.
+/// Candidate fields for an item's summary line, in order.
 const LINE: [&str; 18] = [
     "at",
     "started_at",
@@ -31,7 +31,6 @@ const LINE: [&str; 18] = [
     "file",
     "id",
 ];
-/// So many of them at most.
 const IN_LINE: usize = 4;
 
 const STYLE: &str = "body{font:16px/1.5 sans-serif;max-width:60em;margin:2em auto;padding:0 1em}\
@@ -39,14 +38,13 @@ const STYLE: &str = "body{font:16px/1.5 sans-serif;max-width:60em;margin:2em aut
                      padding:.15em 1em .15em 0}th{font-weight:normal;color:#555}\
                      summary{cursor:pointer}details table{margin:.3em 0 1em 1.5em}";
 
-/// Writes the page.
 pub(super) struct Page<'a, W: Write> {
     out: BufWriter<W>,
     zone: &'a TimeZone,
 }
 
 impl<'a, W: Write> Page<'a, W> {
-    /// Begins a page of this time. Times are told by the clock of `zone`.
+    /// Writes the page header. Times are shown in `zone`.
     pub(super) fn begin(out: W, zone: &'a TimeZone, made_at: &str) -> io::Result<Self> {
         let mut out = BufWriter::new(out);
         let title = "Your personal data";
@@ -81,7 +79,7 @@ impl<'a, W: Write> Page<'a, W> {
         self.out.write_all(b"</details>")
     }
 
-    /// Says that a part is empty.
+    /// Writes the placeholder for an empty section.
     pub(super) fn write_empty(&mut self) -> io::Result<()> {
         self.out.write_all(b"<p>Nothing.</p>")
     }
@@ -123,7 +121,7 @@ impl<'a, W: Write> Page<'a, W> {
         self.out.write_all(b"</table>")
     }
 
-    /// Writes a text. Callers and agents may have written anything into it.
+    /// Writes a timestamp in local time, or else escaped text, since caller and agent input is untrusted.
     fn text(&mut self, text: &str) -> io::Result<()> {
         let moment = text.ends_with('Z').then(|| text.parse::<Timestamp>().ok());
         if let Some(moment) = moment.flatten() {

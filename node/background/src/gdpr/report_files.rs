@@ -1,7 +1,6 @@
-//! Takes erased people out of lists of calls that were written before: the numbers, the ids of customers, and their
-//! answers in scripts.
+//! Redacts erased subjects from stored call reports: their numbers, customer ids and agent script answers.
 //!
-//! A file gets its name back only when it is complete. Times, sums and everybody else stay as they were.
+//! Each file is replaced atomically. Times, totals and other people's data are unchanged.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -21,12 +20,12 @@ use crate::delivery::personal_reports::{delete_stale, last_erasure};
 use crate::delivery::report_columns;
 use crate::delivery::report_files::{TempReport, UNFINISHED, report_dir};
 
-/// The table of a workbook with the calls. Another one explains how they are counted.
+/// The worksheet with the calls. The second worksheet holds the definitions.
 const TABLE: &str = "xl/worksheets/sheet1.xml";
-/// The mark by which Excel recognises UTF-8.
+/// Excel needs the BOM to recognise UTF-8.
 const BOM: &[u8] = b"\xef\xbb\xbf";
 
-/// Takes these people out of all reports in the folder of this node. Returns how many files have changed.
+/// Redacts these subjects from all reports in this node's report directory. Returns the number of changed files.
 pub fn erase(context: &NodeContext, erased: &ErasedSubjects) -> io::Result<usize> {
     let folder = report_dir(context);
     let erasure = last_erasure(&context.state.read());
@@ -39,7 +38,7 @@ pub fn erase(context: &NodeContext, erased: &ErasedSubjects) -> io::Result<usize
             Some("xlsx") => workbook(&path, made.path(), erased),
             _ => Ok(false),
         };
-        // Somebody may have put a file there that only looks like a report.
+        // The directory may contain foreign files that only look like reports.
         match has_changed {
             Ok(true) => {
                 std::fs::rename(made.path(), &path)?;
@@ -55,7 +54,7 @@ pub fn erase(context: &NodeContext, erased: &ErasedSubjects) -> io::Result<usize
     Ok(changed)
 }
 
-/// The purge waits for a reporting database that is catching up. A failed one vouches for no report.
+/// The purge waits for a reporting database that is catching up. If the database has failed, no report can be verified.
 fn current_facts(context: &NodeContext, all: &Provenance) -> io::Result<BTreeSet<u64>> {
     match context.analytics.read_complete().and_then(|db| at_low_priority(move || all.current_facts(&db))) {
         Ok(facts) => Ok(facts),
@@ -69,16 +68,16 @@ fn current_facts(context: &NodeContext, all: &Provenance) -> io::Result<BTreeSet
     }
 }
 
-/// True if a file is gone meanwhile, or has another form than ours. It does not stop the others, as a full disk does.
+/// True if the file has disappeared or is not in our format. Unlike a full disk, this does not abort the run.
 fn is_foreign(why: &io::Error) -> bool {
     use io::ErrorKind::{InvalidData, InvalidInput, NotFound, UnexpectedEof, Unsupported};
     matches!(why.kind(), InvalidData | InvalidInput | NotFound | UnexpectedEof | Unsupported)
 }
 
-/// The files in a folder and in those within it.
+/// Lists the files in a directory, recursively.
 fn files(folder: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
-    // A link may lead back to where it is.
+    // Symlinks are not followed, since they may form a cycle.
     let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
     for entry in entries {
         match entry.file_type() {
@@ -90,14 +89,14 @@ fn files(folder: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// Takes people out of the cells of a table.
+/// Redacts erased subjects from the cells of a table.
 struct Cells<'a> {
     erased: &'a ErasedSubjects,
-    /// The place of the column with the customer, from 0 on. Tables of figures have none.
+    /// Zero-based index of the customer column. Statistics tables have none.
     customer: Option<usize>,
-    /// The same for the answers in scripts. It is behind the columns that say whose call it was.
+    /// Index of the script answers column. It follows the columns that identify the caller.
     script: Option<usize>,
-    /// True if one of these people was found in the present row.
+    /// An erased subject was found in the current row.
     is_theirs: bool,
 }
 
@@ -106,7 +105,7 @@ impl<'a> Cells<'a> {
         Self { erased, customer: None, script: None, is_theirs: false }
     }
 
-    /// Takes in the title of a column.
+    /// Records the index of a customer or script column from its header.
     fn title(&mut self, text: &str, place: usize) {
         let columns = report_columns::cdr_columns();
         let column = columns.iter().find(|one| one.title == text);
@@ -121,9 +120,9 @@ impl<'a> Cells<'a> {
         self.is_theirs = false;
     }
 
-    /// A cell without these people; `None` if it has none of them.
+    /// The redacted cell; `None` if it is unchanged.
     fn without(&mut self, text: &str, place: usize) -> Option<String> {
-        // An id that a spreadsheet would take for a number or a formula has an apostrophe before it.
+        // An id that a spreadsheet would parse as a number or formula is prefixed with an apostrophe.
         let id = text.strip_prefix('\'').unwrap_or(text);
         let is_id = self.customer == Some(place) && !id.is_empty();
         let is_customer = is_id && (self.erased.has_customer(id) || self.erased.has_customer(text));
@@ -142,7 +141,7 @@ fn unreadable(why: impl std::fmt::Display) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, why.to_string())
 }
 
-/// Writes the table at `from` anew. Returns whether that has changed anything.
+/// Writes a redacted copy of the CSV file `from` to `to`. Returns whether anything changed.
 fn csv(from: &Path, to: &Path, erased: &ErasedSubjects) -> io::Result<bool> {
     let mut from = BufReader::new(File::open(from)?);
     if from.fill_buf()?.starts_with(BOM) {
@@ -175,7 +174,7 @@ fn csv(from: &Path, to: &Path, erased: &ErasedSubjects) -> io::Result<bool> {
     Ok(has_changed)
 }
 
-/// The same for a workbook.
+/// Like [`redact_csv`], for a workbook.
 fn workbook(from: &Path, to: &Path, erased: &ErasedSubjects) -> io::Result<bool> {
     let mut from = ZipArchive::new(BufReader::new(File::open(from)?))?;
     let mut to = ZipWriter::new(BufWriter::new(File::create(to)?));
@@ -194,7 +193,7 @@ fn workbook(from: &Path, to: &Path, erased: &ErasedSubjects) -> io::Result<bool>
     Ok(has_changed)
 }
 
-/// Copies the XML of a table. Its rows are as [`crate::delivery::spreadsheet`] writes them: each text stands in its cell.
+/// Redacts a worksheet's XML. It relies on the inline strings that [`crate::delivery::spreadsheet`] writes.
 fn table(from: impl BufRead, to: &mut impl Write, erased: &ErasedSubjects) -> io::Result<bool> {
     let (mut cells, mut has_changed) = (Cells::new(erased), false);
     let (mut row, mut place) = (0, 0);
@@ -228,7 +227,7 @@ fn table(from: impl BufRead, to: &mut impl Write, erased: &ErasedSubjects) -> io
     Ok(has_changed)
 }
 
-/// The column of a cell such as `J5`, from 0 on.
+/// The zero-based column of a cell reference such as `J5`.
 fn column_of(name: &str) -> usize {
     let letters = name.bytes().take_while(u8::is_ascii_uppercase);
     let count = letters.fold(0, |sum: usize, letter| sum.saturating_mul(26) + usize::from(letter - b'A') + 1);
@@ -247,7 +246,7 @@ mod tests {
     const ANNA: &str = "+8613912345678";
     const BEN: &str = "+8613912345679";
 
-    /// All parts of a file as text.
+    /// The content of a file, or of all its ZIP entries.
     fn text(path: &Path) -> String {
         let bytes = std::fs::read(path).expect("there");
         let Ok(mut book) = ZipArchive::new(io::Cursor::new(&bytes)) else {

@@ -1,8 +1,8 @@
-//! Finds the rows that speak of somebody who is being erased, and has them erased.
+//! Finds and erases the rows that refer to a data subject.
 //!
-//! The leader first removes all customer records, then searches the tables for one person at a time: through the
-//! search index, or else by a scan. It holds no lock and erases in small batches, so no call waits. Its position is
-//! committed, and the next leader resumes there.
+//! The leader first deletes all customer records, then searches the tables for one subject at a time, through the
+//! search index or by a scan. It holds no lock and erases in small batches, so calls are not delayed. The cursor is
+//! committed, and the next leader resumes from it.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -21,7 +21,7 @@ use strowger_supervisor::task;
 
 use crate::gdpr::limits;
 
-/// Erases people for ever, as long as this node leads.
+/// Runs erasures while this node leads.
 pub async fn run(context: Arc<NodeContext>) {
     let mut every = crate::ticker(limits::ERASURE_LOOK);
     loop {
@@ -32,21 +32,21 @@ pub async fn run(context: Arc<NodeContext>) {
                 tracing::debug!(why, "retrying erasure");
                 break;
             }
-            // Calls want to be written too.
+            // Leave room in the log for call commands.
             tokio::time::sleep(limits::ERASURE_PAUSE).await;
         }
     }
 }
 
 enum Next {
-    /// The customer's card is still there.
+    /// The customer record has not been deleted yet.
     Card(ErasureRow),
-    /// Tables are to be searched.
+    /// The tables remain to be searched.
     Search(ErasureRow, Arc<Site>),
 }
 
-/// The next step of the oldest erasure that does not wait for a call, if this node leads. Nobody is to read the card of
-/// one person while the tables are searched for another.
+/// The next step of the oldest erasure that is not blocked by a call, if this node leads. Customer records go first, so
+/// that none stays readable during another subject's search.
 fn next(context: &NodeContext) -> Option<Next> {
     if !is_active_leader(context) {
         return None;
@@ -68,7 +68,7 @@ fn next(context: &NodeContext) -> Option<Next> {
 
 async fn go_on(context: &NodeContext, next: Next) -> Result<(), String> {
     let (row, found, next) = match next {
-        // With a place behind which to search, the answer can never be that all is searched.
+        // The cursor is `Some`, so that this batch cannot complete the erasure.
         Next::Card(row) => (row, Vec::new(), Some(ErasureMatch::new(Table::Cdr, b""))),
         Next::Search(row, site) => {
             let (rows, analytics) = (context.cluster.rows(), Arc::clone(&context.analytics));
@@ -86,15 +86,15 @@ async fn go_on(context: &NodeContext, next: Next) -> Result<(), String> {
     let command = Command::crm(row.tenant.clone(), CrmChange::EraseOn(portion));
     let proposing = context.commands.propose(&command, limits::COMMIT_DEADLINE);
     match proposing.await {
-        // Asked again at once, it would be refused again, and each time that is an entry of the log.
+        // An immediate retry would be refused again, and each attempt costs a log entry.
         Ok(Reply::Refused(refusal)) => Err(refusal.to_string()),
         Ok(_) => Ok(()),
         Err(why) => Err(why.to_string()),
     }
 }
 
-/// Searches on behind the last row that was searched, until enough rows are found or the time is over. Returns the
-/// rows, and the last one that was searched: `None` when all were.
+/// Resumes the search from the cursor, until a batch is full or `budget` is spent. Returns the matches and the new
+/// cursor, which is `None` when the search is complete.
 pub fn search<'a>(
     rows: &'a dyn RowsRead,
     index: SearchIndex<'a>,
@@ -135,7 +135,7 @@ pub fn search<'a>(
             }
             after = Some(end.clone());
         }
-        // The fate of rows about a call follows from its record. So these come when the records are erased.
+        // The action for a call's other rows depends on its CDR, so the CDRs are erased before those are searched.
         if *table == Table::Cdr
             && !found.is_empty()
             && let Some(end) = after

@@ -18,12 +18,11 @@ use strowger_model::site::Site;
 use strowger_state::crm::personal_data::SubjectScanner;
 use strowger_state::tables::conversations::{CLOSED_CONVERSATION, CONVERSATION};
 
-/// The person whose data is wanted.
 pub struct Subject {
     pub tenant: TenantId,
     pub site: Arc<Site>,
     pub person: DataSubject,
-    /// False for a reader who is not to hear messages for extensions.
+    /// False if the requester may not listen to extension voicemail.
     pub hears_all: bool,
 }
 
@@ -33,7 +32,7 @@ impl Subject {
         SubjectRows::new(rows, SearchIndex::new(analytics), &self.tenant, &self.person)
     }
 
-    /// Decides which rows are the person's.
+    /// A scanner that matches the subject's rows.
     pub fn traces(&self) -> SubjectScanner<'_> {
         SubjectScanner::new(&self.tenant, &self.site, &self.person)
     }

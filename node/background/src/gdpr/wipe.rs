@@ -1,11 +1,11 @@
-//! Sees that people who were erased leave the disk of this node as well.
+//! Purges erased personal data from this node's disk.
 //!
-//! Their rows are gone at once, on every node. But the log still has the commands in which they stood, the engine still
-//! has old versions of rows in its files, and this node may have written numbers into files for readers. Each node
-//! cleans up its own disk, and then tells the others how far that goes. One that was down does it when it is back.
+//! An erasure removes the rows on every node immediately, but the data remains in the Raft log, in old row versions in
+//! the storage engine's files, and in reports, traces and logs. Each node wipes its own disk, and then publishes the
+//! log index that it has wiped up to. A node that was down does so when it returns.
 //!
-//! A node whose log was purged cannot help another one that is behind with single entries, but only with everything. So
-//! nodes that are down are waited for first, as long as the day allows it, and the nodes do it one after the other.
+//! After purging its log, a node can catch up a lagging peer only with a full snapshot. So the wipe waits for nodes
+//! that are down, within the one-day deadline, and the nodes wipe one at a time.
 
 use std::io;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ use tokio::time::Instant;
 use crate::gdpr::limits;
 use crate::gdpr::report_files;
 
-/// Cleans up for ever.
+/// Runs the wipe loop.
 pub async fn run(context: Arc<NodeContext>) {
     let mut every = crate::ticker(limits::WIPE_EVERY);
     let (mut cleaned, mut told) = (Instant::now(), "");
@@ -52,7 +52,7 @@ pub async fn run(context: Arc<NodeContext>) {
                 (cleaned, told) = (Instant::now(), "");
                 tracing::info!(upto, "erased data purged from disk");
             }
-            // It is tried each minute, and the log says it once.
+            // Retried every minute, but logged only once.
             Ok(Some(why)) if why == told => {}
             Ok(Some(why)) => {
                 told = why;
@@ -63,7 +63,7 @@ pub async fn run(context: Arc<NodeContext>) {
     }
 }
 
-/// The log index up to which this node is to clean up now; `None` if there is no reason, or others are waited for.
+/// The log index to wipe up to now; `None` if nothing is due, or this node is waiting for others.
 fn due(state: &State, (own, wiped): (NodeId, u64), now: TimeMs) -> Option<u64> {
     let gone = state.erasures.values().filter(|row| row.index > wiped);
     let gone: Vec<(TimeMs, u64)> = gone.filter_map(|row| Some((row.gone_at?, row.index))).collect();
@@ -82,11 +82,11 @@ fn due(state: &State, (own, wiped): (NodeId, u64), now: TimeMs) -> Option<u64> {
     last.filter(|_| waits >= least)
 }
 
-/// The last log index, if something was erased after the last time, such as a recording that was held before.
+/// The applied index, if rows were erased since the last wipe, such as a recording whose hold has ended.
 async fn late(context: &Arc<NodeContext>) -> Option<u64> {
     let cluster = context.cluster.clone();
     let wiped = cluster.wiped_index();
-    // Then it goes with the next person.
+    // A pending erasure's wipe covers these rows too.
     let is_next = |row: &ErasureRow| row.index == 0 || row.index > wiped;
     if context.state.read().erasures.values().any(is_next) {
         return None;
@@ -96,14 +96,15 @@ async fn late(context: &Arc<NodeContext>) -> Option<u64> {
     has_remains.then(|| context.cluster.stats().applied)
 }
 
-/// Cleans up everything that was erased up to this log index. The reason if that is not possible yet.
+/// Wipes everything erased up to this log index. Returns the reason if that is not possible yet.
 async fn clean(context: &Arc<NodeContext>, upto: u64) -> Result<Option<&'static str>, String> {
     let own = Arc::clone(context);
     let cleaning = task::spawn_blocking(move || clean_files(&own));
     if !cleaning.await.map_err(|why| why.to_string())?? {
         return Ok(Some("recording audio is pending deletion"));
     }
-    // Before the wipe, which deletes the part of the change journal that the copies need for this.
+    // Must precede the wipe, which deletes the part of the change journal that the reporting databases need for the
+    // purge.
     context.analytics.purge(upto).await.map_err(|why| why.to_string())?;
     if !context.analytics.wait_for_postgres().await {
         if !context.has_level(3) {
@@ -138,8 +139,8 @@ async fn release_confirmation(context: &NodeContext) -> io::Result<()> {
     Ok(())
 }
 
-/// Takes erased people out of what this node has besides the store. False while it has the sound of a recording that
-/// was deleted. Blocks.
+/// Redacts erased subjects from this node's files outside the store. False while the audio of a deleted recording
+/// remains. Blocking.
 fn clean_files(context: &NodeContext) -> Result<bool, String> {
     let Some(data) = context.gauges.data_dir() else {
         return Ok(false);
@@ -168,13 +169,13 @@ fn clean_files(context: &NodeContext) -> Result<bool, String> {
     Ok(true)
 }
 
-/// True if there is no audio on the disk whose recording was deleted. It is looked for all the time
-/// (`recordings::keep`), so there is only to wait.
+/// True if no audio of a deleted recording remains on disk. The recording maintenance job deletes it continuously, so
+/// the wipe only has to wait.
 fn is_silent(cluster: &Cluster, store: &Store) -> bool {
     let (rows, applied) = (cluster.rows(), cluster.stats().applied);
     let folders = store.dirs().into_iter();
     let mut all = folders.flat_map(|folder| Store::list_dir(&folder));
-    // The copy of a new recording may come before its row.
+    // The replica of a new recording may arrive before its row.
     let is_left = all.any(|id| id.index() <= applied && !catalog::row_exists(&*rows, id));
     catalog::snapshot_generation(cluster).is_some() && !is_left
 }
@@ -188,8 +189,8 @@ mod tests {
 
     use super::*;
 
-    /// Three nodes, with how far each has cleaned up, or `None` if it is down. Somebody was erased at the time 0 and the
-    /// log index 10, and somebody else a minute later, at 20.
+    /// Three nodes with their wiped indexes, or `None` if down. One subject was erased at time 0 and log index 10, and
+    /// another a minute later at index 20.
     fn state(wiped: [Option<u64>; 3]) -> State {
         let mut state = State::default();
         for (number, wiped) in (1..).zip(wiped) {

@@ -28,7 +28,8 @@ impl Attempt {
         self.progressed.notify_one();
     }
 
-    /// Precedes a step that the receiver cannot deduplicate. A lost reply or node then marks the job unknown.
+    /// Call before a step that the receiver cannot deduplicate. After that, a lost reply or a node failure marks the
+    /// job's outcome as unknown.
     ///
     /// # Errors
     /// The claim was not committed, so the step must not be taken.
@@ -67,7 +68,7 @@ impl Attempt {
         self.is_claimed.load(Ordering::Relaxed)
     }
 
-    /// The verdict on a job that must not run.
+    /// The verdict from the job's stored row, if the job must not run again.
     pub(crate) fn stored_verdict(&self) -> Option<Verdict> {
         let row = self.row()?;
         if row.status.state == JobState::Running {

@@ -5,39 +5,41 @@ use std::time::Duration;
 use strowger_platform::failure::Backoff;
 pub use strowger_platform::limits::COMMIT_DEADLINE;
 
-/// Between the attempts of a job that is itself at fault.
+/// Backoff between attempts after a job-specific error.
 pub const RETRY: Backoff = Backoff::from_secs(1, 900);
-/// Attempts before a temporary error makes a dead letter: about three days, as mail servers allow.
+/// Attempts before a temporary error dead-letters the job: about three days, as mail servers allow.
 pub const ATTEMPTS: u32 = 320;
-/// Between probes. The limit bounds the delay after a provider has recovered.
+/// Backoff between probes. Its cap bounds the delay after a provider has recovered.
 pub const PROBE: Backoff = Backoff::from_secs(1, 15);
-/// Different jobs in a row whose unclassified errors count as the provider's.
+/// Distinct consecutive jobs whose unclassified errors count as a provider fault.
 pub const STREAK: usize = 3;
-/// Between probes after as many unknown outcomes, when each probe may cost a job.
+/// Backoff between probes after [`STREAK`] unknown outcomes, when each probe may lose a job.
 pub const LOSS_PROBE: Backoff = Backoff::from_secs(15, 900);
 /// How long an idle queue remembers unknown outcomes.
 pub const LOSS_MEMORY: Duration = Duration::from_secs(3_600);
-/// New jobs in a row whose deferral counts as the provider's fault, such as a relay without DNS.
+/// Consecutive deferrals of new jobs that count as a provider fault, such as a relay without DNS.
 pub const DEFERRAL_STREAK: usize = 50;
-/// The same for generic rejections. A receiver that rejects some event types causes shorter runs.
+/// Consecutive generic rejections that count as a provider fault. A receiver that rejects only some event types causes
+/// shorter runs.
 pub const REJECTION_STREAK: usize = 20;
-/// Unclassified errors that make a dead letter once other jobs have succeeded.
+/// Unclassified errors that dead-letter a job once other jobs have succeeded.
 pub const POISON_FAILURES: u32 = 5;
-/// The longest delay of a job whose errors nothing explains. Its requests may be billed.
+/// Maximum retry delay while it is unknown whether the job or the provider is at fault. Its requests may be billed.
 pub const UNPROVEN_DELAY_MAX: Duration = Duration::from_secs(120);
-/// Such errors that make a dead letter while the breaker is closed: about a day.
+/// Errors not yet attributed to the job or the provider that dead-letter a job while the breaker is closed: about a
+/// day.
 pub const UNPROVEN_FAILURES: u32 = 780;
-/// Unclassified errors after which the next job of the lane is tried, to learn whose fault they are.
+/// Unclassified errors after which the next job in the partition is tried, to distinguish a poison job from an outage.
 pub const OVERTAKE_AFTER: u32 = 6;
 /// A shorter pause raises the alarm only if its probe fails too.
 pub const ALARM_PAUSE: Duration = Duration::from_secs(5);
 /// Jobs in memory per queue, at about 250 bytes each. The rest wait in their source.
 pub const WINDOW: usize = 2_048;
-/// The free places for which a fetch is worthwhile.
+/// Minimum free slots in the window that justify a fetch.
 pub const REFILL: usize = 256;
 /// The default timeout; adapters have shorter ones for each step.
 pub const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(300);
 /// The default debounce, which keeps a busy log from costing a scan per entry.
 pub const DEBOUNCE: Duration = Duration::from_millis(500);
-/// The wait for a lease or a quorum.
+/// Retry delay while there is no lease or quorum.
 pub const CLUSTER_RETRY: Duration = Duration::from_millis(500);

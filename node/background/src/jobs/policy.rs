@@ -1,7 +1,7 @@
-//! The retry policy and the circuit breaker, without I/O. Times count from the start of the runner.
+//! The retry policy and the circuit breaker, without I/O. Times are relative to the runner's start.
 //!
-//! A job pays for an unclassified error only once another job has succeeded since it first failed. An outage therefore
-//! spends no attempts, including those made before the breaker opened.
+//! An unclassified error counts against a job only once another job has succeeded since its first failure. An outage
+//! therefore consumes no attempts, including those made before the breaker opened.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -27,7 +27,7 @@ pub(crate) struct Policy {
     suspects: BTreeMap<String, Suspect>,
 }
 
-/// What has gone wrong since the provider last worked.
+/// Failure state since the provider's last success.
 #[derive(Default)]
 struct Outage {
     /// When the breaker opened, and when the next probe is due.
@@ -38,10 +38,10 @@ struct Outage {
     alarm: Option<String>,
 }
 
-/// Errors since the last success that leave no job due, and so must outlast an idle queue.
+/// Errors since the last success that leave no job due, and so must persist while the queue is idle.
 #[derive(Default)]
 struct Streaks {
-    /// Jobs that ended unknown.
+    /// Jobs with an unknown outcome.
     losses: usize,
     last_loss: Duration,
     deferrals: usize,
@@ -62,7 +62,7 @@ impl Policy {
         self.outage.open.map(|(_, due)| due)
     }
 
-    /// The provider's redacted error, once it deserves an alarm.
+    /// The provider's redacted error, once it warrants an alarm.
     pub fn alarm(&self) -> Option<&str> {
         self.outage.alarm.as_deref()
     }
@@ -79,7 +79,7 @@ impl Policy {
         (self.outage, self.streaks) = (Outage::default(), Streaks::default());
     }
 
-    /// Closes the breaker without a delivery. If unknown outcomes hold it open, returns for how much longer.
+    /// Closes the breaker without a delivery. If unknown outcomes hold it open, returns the remaining time.
     pub fn try_close(&mut self, now: Duration) -> Option<Duration> {
         let left = (self.streaks.last_loss + limits::LOSS_MEMORY).saturating_sub(now);
         if left.is_zero() {
@@ -142,7 +142,7 @@ impl Policy {
         verdict
     }
 
-    /// The job's error, if only another job of its lane can show whose fault it is.
+    /// The job's error, if only trying another job in its partition can attribute it to the job or the provider.
     pub fn unexplained_error(&self, report: &Report) -> Option<String> {
         let (failure, suspect) = (report.result.as_ref().err()?, self.suspects.get(&report.job.item)?);
         let is_unexplained = failure.scope == Scope::Unclassified && failure.retry_after.is_none();
@@ -219,7 +219,7 @@ fn requested_delay(failure: &Failure) -> Option<Duration> {
     failure.retry_after.filter(|delay| !delay.is_zero())
 }
 
-/// The verdict on a job that is itself at fault.
+/// The verdict for a job-specific error.
 fn charge(job: &Job, failure: &Failure, random: u32) -> Verdict {
     if failure.scope == Scope::Permanent || job.attempts >= limits::ATTEMPTS - 1 {
         Verdict::Failed(failure.message.clone())

@@ -1,4 +1,4 @@
-//! What a kind of job implements.
+//! The interface that each kind of job implements.
 
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ pub trait Queue: Send + Sync + 'static {
 pub struct Spec {
     pub id: QueueId,
     pub concurrency: usize,
-    /// All jobs share one lane.
+    /// All jobs share one partition.
     pub is_totally_ordered: bool,
     /// The limit for an attempt, counted from its last progress.
     pub timeout: Duration,
@@ -35,7 +35,7 @@ pub struct Spec {
     pub debounce: Duration,
     /// The alarm's key: the target, optionally followed by a space and a protocol.
     pub alarm_key: String,
-    /// The alarm's text, which the provider's words follow.
+    /// The alarm text, to which the provider's error is appended.
     pub alarm: String,
     /// What the operator should check.
     pub remedy: &'static str,
@@ -64,7 +64,7 @@ impl Spec {
 
 #[derive(Clone, Copy)]
 pub struct Fetch<'a> {
-    /// The most jobs to return. The outbox is asked only for as many as can start at once.
+    /// Maximum jobs to return. For the outbox, it is the number that can start immediately.
     pub limit: usize,
     pub(crate) window: &'a Window,
 }
@@ -97,9 +97,9 @@ pub enum Outcome {
     Delivered,
     /// The provider accepted a probe, but only its receipt will show a recovery. The breaker stays open.
     Unconfirmed,
-    /// Nothing is left to do, and the provider was not asked.
+    /// Nothing is left to do, and the provider was not contacted.
     Obsolete,
-    /// The job cannot run yet, through nobody's fault.
+    /// The job cannot run yet; not an error.
     Postponed(Duration),
 }
 
@@ -114,7 +114,6 @@ pub enum Verdict {
         after: Duration,
         /// Empty if it was postponed.
         error: String,
-        /// Whether the attempt counts.
         is_spent: bool,
     },
     /// A dead letter, or a job that an operator has discarded.

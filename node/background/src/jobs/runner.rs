@@ -1,4 +1,4 @@
-//! Drives one queue: fetches jobs into the window, runs them as tasks, and keeps the alarm.
+//! Drives one queue: fetches jobs into the window, runs them as tasks, and maintains the alarm.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -159,7 +159,7 @@ impl<Q: Queue> Runner<Q> {
         .min()
     }
 
-    /// Returns when the source wants to be asked again.
+    /// Returns the delay until the next fetch that the source requests.
     async fn refill(&mut self, now: Duration, queued_index: u64) -> Option<Duration> {
         let (slots, is_outbox) = (self.window.free_slots(now, self.policy.probe_at()), self.spec.is_outbox());
         if self.room() < limits::REFILL || slots == 0 && (is_outbox || self.has_fetch_failed) {
@@ -178,7 +178,7 @@ impl<Q: Queue> Runner<Q> {
         for job in batch.jobs {
             self.window.admit(job, Duration::ZERO);
         }
-        // With no work in sight, no probe could clear the alarm.
+        // Without pending work, no probe could clear the alarm.
         let is_idle = batch.again_in.is_none_or(|delay| delay > limits::PROBE.delay(u32::MAX));
         if self.window.len() == 0 && (!is_outbox || had_failed || is_idle) {
             return self.policy.try_close(now).into_iter().chain(batch.again_in).min();
@@ -186,7 +186,7 @@ impl<Q: Queue> Runner<Q> {
         batch.again_in
     }
 
-    /// `None` if they fill the window.
+    /// Loads the open job rows; `None` if they fill the window.
     fn load_rows(&mut self, now: Duration) -> Option<()> {
         let (rows, date) = (self.context.cluster.rows(), self.context.now());
         for row in self.spec.id.rows(&*rows, true) {

@@ -1,4 +1,4 @@
-//! The policy and the window against seeded providers, on virtual time.
+//! Tests of the retry policy and the window against seeded providers, in virtual time.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,7 +24,7 @@ struct Run {
     seconds: u64,
 }
 
-/// Runs every job to its end. The provider gets the job's number and the second.
+/// Runs every job to completion. `provider` receives the job number and the time in seconds.
 fn simulate(seed: u64, concurrency: usize, provider: impl Fn(u64, u64) -> Option<Failure>) -> Run {
     let (mut random, mut run, mut now) = (StdRng::seed_from_u64(seed), Run::default(), Duration::ZERO);
     let (mut policy, mut window) = (Policy::default(), Window::new(concurrency, concurrency == 1));
@@ -156,7 +156,7 @@ fn lone_unclassified_error_fails_after_a_day() {
     assert_eq!((run.failed, run.seconds / 86_400), (vec![39], 1));
 }
 
-/// The seconds at which a campaign, whose queue is empty between its messages, sends in ten minutes.
+/// The send times, in seconds over ten minutes, of a campaign whose queue is empty between messages.
 fn paced(policy: &mut Policy, failure: &Failure) -> Vec<u64> {
     let mut sent = Vec::new();
     for second in 0..600 {

@@ -10,7 +10,7 @@ pub(crate) struct Window {
     concurrency: usize,
     is_totally_ordered: bool,
     entries: BTreeMap<String, Entry>,
-    /// The lanes of the jobs that are running or being settled.
+    /// The partitions of the jobs that are running or being settled.
     busy: BTreeMap<String, Option<u64>>,
     overtaking: Option<Overtaking>,
     probes: u32,
@@ -23,7 +23,7 @@ struct Entry {
     starts: u32,
 }
 
-/// A job that is tried ahead of the failing head of its lane.
+/// A job that is tried ahead of the failing head of its partition.
 struct Overtaking {
     item: String,
     passed: Vec<String>,
@@ -97,7 +97,7 @@ impl Window {
         job
     }
 
-    /// Ends the trial of `item`, if it is one. If it succeeded, the jobs that it passed fail, to keep the order.
+    /// Ends the trial of `item`, if any. If it succeeded, the jobs that it overtook fail, to preserve ordering.
     pub fn overtaken(&mut self, item: &str, is_delivered: bool) -> Vec<(Job, Verdict)> {
         let Some(trial) = self.overtaking.take_if(|trial| trial.item == item).filter(|_| is_delivered) else {
             return Vec::new();

@@ -17,12 +17,12 @@ use crate::delivery::email::{OutboundEmail, SmtpSender};
 use crate::delivery::smtp::is_partial;
 use crate::notifications::limits;
 
-/// The key of the alarm that notifications cannot be sent.
+/// The alarm key for a failure to send notifications.
 const FAILURE: &str = "alarm mail";
 /// Alarm e-mail is not a job, because it must work without quorum.
 const BACKOFF: Backoff = Backoff::from_secs(30, 3_600);
 
-/// Alarms by code, severity and start. The text is no part of the key, because it has live figures.
+/// Alarms by code, severity and start time. The text is not part of the key, because it contains changing values.
 type Alarms = BTreeMap<(String, String, Timestamp), Alarm>;
 
 /// Sends one message for all alarms that were raised or cleared since the last one.
@@ -40,7 +40,7 @@ pub async fn run(context: Arc<NodeContext>, mail: Option<MailConfig>) {
         let mut active: Alarms = active.map(|alarm| (key(&alarm), alarm)).collect();
         active.retain(|key, alarm| alarm.acknowledged_by.is_none() || reported.contains_key(key));
         if context.cluster.leader() != Some(context.cluster.node()) && !context.is_partitioned() {
-            // A follower only reports the end of what it has reported itself.
+            // A follower reports only the clearing of alarms that it reported itself.
             active.retain(|key, _| reported.contains_key(key));
         }
         if let Some((summary, text)) = describe_changes(&reported, &active) {

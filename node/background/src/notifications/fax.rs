@@ -99,7 +99,7 @@ impl Queue for FaxQueue {
 }
 
 impl FaxQueue {
-    /// Level 2 has no dead letters for faxes, and would retry for ever.
+    /// Level 2 has no dead letters for faxes, and would retry forever.
     fn dead_letter(&self, reason: &str) -> Result<Outcome, Failure> {
         if self.context.state.read().has_level(3) {
             return Err(Failure::permanent(reason));

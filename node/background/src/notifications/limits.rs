@@ -1,4 +1,4 @@
-//! The limits of this crate, each with its reason, beside those that the daemon shares.
+//! Limits and timeouts of notifications, in addition to the daemon's shared limits.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ pub const EMAIL_JOB_TIMEOUT: Duration = Duration::from_secs(900);
 
 pub const RESTORE_HOLD_RECHECK: Duration = Duration::from_secs(5);
 
-/// Age of an event, ms, from which on it is an alarm even if its receiver takes it now.
+/// Delivery lag that raises an alarm even if the receiver is accepting events.
 pub const WEBHOOK_SLOW_MS: u64 = 3_600_000;
 
 /// The shortest time between two reads of the event log for an idle webhook.

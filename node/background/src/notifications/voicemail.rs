@@ -34,7 +34,7 @@ struct VoicemailQueue {
     sender: Option<SmtpSender>,
 }
 
-/// A voicemail with the settings of its box.
+/// A voicemail with its mailbox's settings.
 struct Notification {
     row: VoicemailRow,
     to: String,
@@ -95,16 +95,16 @@ impl Queue for VoicemailQueue {
 }
 
 impl VoicemailQueue {
-    /// `None` once it is deleted, or forwarded to another box.
+    /// `None` once it is deleted, or forwarded to another mailbox.
     fn row(&self, job: &Job) -> Option<VoicemailRow> {
         let state = self.context.state.read();
         let row = state.voicemail(job.entity.parse().ok()?)?;
         (Job::for_voicemail(row).item == job.item).then(|| row.clone())
     }
 
-    /// The wait for a restore hold, or for the end of the audio to reach the disks.
+    /// The delay for a restore hold, or until the end of the audio is on disk.
     fn delay(&self, row: &VoicemailRow) -> Option<Duration> {
-        // The date may have stepped back.
+        // The clock may have stepped back.
         let age_ms = self.context.now().distance(row.ended_at?);
         let state = self.context.state.read();
         if state.meta.restore_hold.covers(&HeldWork::Notifications, row.id.index()) {
@@ -117,7 +117,7 @@ impl VoicemailQueue {
         let state = self.context.state.read();
         let mailbox = (row.tenant.clone(), row.mailbox.clone());
         Some(Notification {
-            // The name of a removed box may have a new owner.
+            // A removed mailbox's name may have been reassigned.
             to: state.email_of(&mailbox).filter(|_| row.removal.is_none())?.to_owned(),
             language: state.mailbox_spec(&mailbox)?.language,
             timezone: state.site(&row.tenant)?.timezone.clone(),
@@ -145,11 +145,11 @@ impl VoicemailQueue {
     }
 }
 
-/// The subject and the text of a message, in the language of its mailbox.
+/// The e-mail's subject and body, in the mailbox's language.
 fn compose(notification: &Notification) -> (String, String) {
     let (row, from) = (&notification.row, &notification.row.from);
     let number = Some(&from.number).filter(|number| !from.hidden && !number.is_empty());
-    // Strangers may write anything into it.
+    // The caller ID is untrusted, and must not inject headers.
     let number = number.map(|number| number.replace(char::is_control, " "));
     let left_at = row.left_at.timestamp().unwrap_or(Timestamp::MAX);
     let timezone = TimeZone::get(&notification.timezone).unwrap_or(TimeZone::UTC);

@@ -1,6 +1,7 @@
 //! Webhooks: a job queue over the event log.
 //!
-//! The replicated cursor stays before the oldest unsettled event. A new leader repeats what follows it, with the same ids.
+//! The replicated cursor stays before the oldest unsettled event. A new leader redelivers the events after it, with the
+//! same ids.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,7 +29,7 @@ use crate::delivery::http_post::{WebhookClient, WebhookMessage};
 use crate::jobs::{Attempt, Batch, Failure, Fetch, Job, JobKind, Outcome, Queue, Spec, Verdict, commit};
 use crate::notifications::limits;
 
-/// An event's log index, and its place within that entry.
+/// An event's log index, and its position within that entry.
 type Position = (u64, u32);
 
 /// Delivers events while this node leads.
@@ -213,7 +214,7 @@ impl WebhookQueue {
         let (done, part) = {
             let mut feed = self.feed.lock();
             let settled = feed.unsettled.values().next().copied().unwrap_or(feed.read_to);
-            // Events of other types may just as well be skipped again.
+            // Unsubscribed events are cheap to skip again, so they need no prompt checkpoint.
             let urgent = (settled > cursor && feed.last_subscribed > cursor).then_some(limits::WEBHOOK_NOTE);
             let elapsed = feed.committed_at.elapsed();
             if settled <= cursor || elapsed < urgent.unwrap_or(limits::WEBHOOK_NOTE_IDLE) {

@@ -1,5 +1,5 @@
-//! Drives agentless campaigns. The leader only asks for a round; `apply` picks the tasks and enforces every limit, so
-//! a repeated request or a second leader does no harm.
+//! Drives agentless campaigns. The leader only requests a round; `apply` picks the tasks and enforces every limit, so a
+//! repeated request or a second leader is harmless.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,9 +17,9 @@ use tokio::time::Instant;
 
 use super::{propose, sites};
 
-/// Shorter than the burst that a round may catch up on.
+/// The round interval; shorter than the catch-up burst that a round allows.
 const ROUND_MS: u64 = 500;
-/// The delay after a round that a limit has stopped.
+/// Backoff after a round was refused by a limit.
 const BACKOFF: Duration = Duration::from_secs(3);
 
 pub(super) async fn run(context: &NodeContext) {
@@ -50,8 +50,7 @@ pub(super) async fn run(context: &NodeContext) {
     }
 }
 
-/// The campaigns with room for a task that is due. Whichever has waited longest comes first, since they may share a
-/// trunk or an outbox.
+/// The campaigns with capacity and a due task, longest-waiting first, since they may share a trunk or an outbox.
 async fn due_campaigns(context: &NodeContext, site: &Site) -> Vec<CampaignName> {
     let (now, tenant) = (context.now(), site.tenant.clone());
     let mut open: Vec<CampaignName> = site.records.campaigns.keys().cloned().collect();

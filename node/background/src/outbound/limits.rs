@@ -1,4 +1,4 @@
-//! The limits of this crate, each with its reason, beside those that the daemon shares.
+//! Limits and intervals of the outbound jobs, in addition to the daemon's shared limits.
 
 use std::time::Duration;
 
@@ -7,21 +7,19 @@ pub use strowger_platform::limits::*;
 /// How often the leader evaluates the next batch of a campaign rule.
 pub const CAMPAIGN_LOOK: Duration = Duration::from_secs(1);
 
-/// Customers at whom the rule of a campaign looks in one go, at most.
+/// Maximum customers scanned per batch.
 pub const CUSTOMERS_LOOKED_AT: usize = 50_000;
 
-/// How long a rule looks at customers in one go. So calls keep most of the processor, and ten million customers take
-/// less than an hour.
+/// Time budget per batch. It leaves most of the CPU to calls, and still scans ten million customers in under an hour.
 pub const CUSTOMERS_LOOK_TIME: Duration = Duration::from_millis(200);
 
-/// A rule looks at all customers once more if it began to do so less than this after the end of an import, ms: its last
-/// rows may have been missing.
+/// A scan that started within this margin after an import is repeated, since it may have missed the last rows.
 pub const IMPORT_SEEN_MS: u64 = 1_000;
 
-/// How often the leader looks whether campaigns stand still.
+/// How often the leader checks for stalled campaigns.
 pub const CAMPAIGN_IDLE_LOOK: Duration = Duration::from_secs(30);
 
-/// It is an alarm if customers are due and nobody has begun a call for so long, ms.
+/// A campaign with due tasks but no call for this long raises an alarm.
 pub const CAMPAIGN_IDLE_MS: u64 = 1_800_000;
 
 /// The delay before a failed DNC check is retried at startup. Short, because the dialers wait for it.
@@ -36,8 +34,8 @@ pub const NUMBER_AUDIT_RECHECK: Duration = Duration::from_secs(600);
 /// Rows that an audit holds in memory at once.
 pub const NUMBER_AUDIT_PAGE: usize = 5_000;
 
-/// The pause after each page of customer numbers, which leaves the processor to calls.
+/// The pause after each page of customer numbers, which leaves the CPU to calls.
 pub const NUMBER_AUDIT_PAUSE: Duration = Duration::from_millis(20);
 
-/// Findings that an alarm names; its text has room for no more.
+/// Maximum examples in an alarm, whose text is limited in length.
 pub const NUMBER_AUDIT_EXAMPLES: usize = 8;

@@ -1,6 +1,6 @@
-//! Rule-based call lists: the leader adds the customers that match a campaign's rule. Agent actors do the dialing.
+//! Rule-based call lists: the leader adds the customers that match a campaign's rule. Agent actors do the dialling.
 //!
-//! Each batch is a command that `apply` rechecks. Its cursor is committed, so the next leader continues from there.
+//! Each batch is a command that `apply` rechecks. Its cursor is committed, so the next leader resumes from it.
 
 mod agentless;
 pub mod limits;
@@ -50,7 +50,7 @@ async fn following(context: &NodeContext) {
     }
 }
 
-/// Looks at the next customers for one campaign of a site: the one whose last look at all customers began first.
+/// Scans the next batch of customers for the site's campaign with the oldest due scan.
 async fn follow(context: &NodeContext, site: &Arc<Site>) {
     let mut campaigns = site.records.campaigns.values();
     if campaigns.all(|spec| spec.when.is_none()) {
@@ -95,12 +95,12 @@ async fn follow(context: &NodeContext, site: &Arc<Site>) {
         return;
     };
     let batch = batch(name, round, portion, now);
-    // Without a majority the same customers are looked at again.
+    // Without quorum, the same customers are scanned again.
     propose(context, &site.tenant, TaskChange::List(batch)).await;
 }
 
-/// The look at all customers that goes on, or the next one if it is time: one begins on each day, when the rule has
-/// changed, and after an import, which ended at `imported_at`.
+/// The scan in progress, or a new one if due: daily, after a rule change, and after an import that ended at
+/// `imported_at`.
 fn round_due(
     site: &Site,
     (spec, row): (&CampaignSpec, Option<&CampaignRow>),
@@ -113,7 +113,7 @@ fn round_due(
     }
     let day = |at| site.tariff.periods(at).day;
     let known = row.and_then(|row| row.round.as_ref());
-    // A look that began together with the end of an import may not have seen its last rows.
+    // A scan that started just as an import ended may have missed its last rows.
     let has_seen = |known: &ListScan| imported_at.is_none_or(|at| at.plus(limits::IMPORT_SEEN_MS) < known.begun_at);
     match known.filter(|known| known.rule == rule.text()) {
         Some(known) if known.ended_at.is_none() => Some(known.clone()),
@@ -122,7 +122,7 @@ fn round_due(
     }
 }
 
-/// The command that puts the customers of a portion on the list.
+/// The command that adds a batch of candidates to the call list.
 fn batch(campaign: CampaignName, round: ListScan, portion: CandidateBatch, now: TimeMs) -> TaskBatch {
     let looked_at = round.looked_at + portion.looked_at;
     let tasks = portion.found.into_iter().map(|one| NewTask {

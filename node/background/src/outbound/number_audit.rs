@@ -69,7 +69,7 @@ struct Page {
 
 /// Checks the DNC list, releases this node's dialers, and then audits while this node leads.
 pub async fn run(context: Arc<NodeContext>) {
-    // Until the state knows this incarnation, the local rows may be stale.
+    // Until this incarnation is registered in the state, the local rows may be stale.
     let (node, incarnation) = (NodeId(context.cluster.node()), context.cluster.incarnation());
     context.until(|state| state.nodes.get(&node).is_some_and(|row| row.incarnation == incarnation)).await;
     for site in sites(&context) {

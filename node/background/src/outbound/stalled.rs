@@ -1,5 +1,5 @@
-//! Campaigns that stand still: customers are due and may be called, and for half an hour nobody has begun a call.
-//! That is an alarm, since somebody may have been promised a call.
+//! Detects stalled campaigns: tasks are due and callable, but none has been dialled for half an hour. This raises an
+//! alarm, since a customer may have been promised a call.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,24 +20,24 @@ use strowger_service::view::outbound::stalled_campaign::{StallReason, stall_reas
 use super::sites;
 use crate::outbound::limits;
 
-/// A campaign with customers who are due, for which nobody calls at the moment.
+/// A campaign with due tasks and no call in progress.
 #[derive(Clone, Debug)]
 struct Idle {
     name: CampaignName,
-    /// Calls that were begun today.
+    /// Calls started today.
     calls: u32,
     /// `None` if an agent could call.
     why: Option<StallReason>,
-    /// Those of its hours that are open.
+    /// Its calling-hours schedules that are currently open.
     hours: Vec<HoursName>,
 }
 
-/// Since when campaigns are idle, each with the calls that it had then.
+/// Each idle campaign's call count, and when it became idle.
 #[derive(Default)]
 struct Quiet(BTreeMap<CampaignName, (u32, TimeMs)>);
 
 impl Quiet {
-    /// Notes which campaigns are idle now. Returns those that have been so for long, without a call in between.
+    /// Records the currently idle campaigns, and returns those that have exceeded the idle limit without a call.
     fn note<'i>(&mut self, idle: &'i [Idle], now: TimeMs) -> Vec<&'i Idle> {
         let is_same = |name: &CampaignName, calls: u32| {
             let mut idle = idle.iter();
@@ -95,7 +95,7 @@ fn tell(context: &NodeContext, idle: &Idle) {
     conditions.warning(code::CAMPAIGN_IDLE, name, what, next);
 }
 
-/// The campaigns of a site that are idle at the moment.
+/// A site's currently idle campaigns.
 async fn idle_now(context: &NodeContext, site: &Arc<Site>) -> Vec<Idle> {
     let now = context.now();
     let found: Vec<Idle> = {
@@ -127,8 +127,8 @@ async fn idle_now(context: &NodeContext, site: &Arc<Site>) -> Vec<Idle> {
     looking.await
 }
 
-/// True if a customer of a campaign is due who may be called now. Others live where it is night: they stay at the
-/// beginning of the list until an agent asks for the next one, and are no reason for an alarm.
+/// True if a due task may be dialled now. Tasks outside the callee's local calling hours stay at the head of the list
+/// until an agent requests a task, and must not raise an alarm.
 fn has_due(rows: &dyn RowsRead, site: &Site, idle: &Idle, now: TimeMs) -> bool {
     let Some(spec) = site.campaign(&idle.name) else {
         return false;
@@ -170,7 +170,7 @@ mod tests {
 
     use super::*;
 
-    /// The only task of a campaign: to call a number in New York from a time on.
+    /// A store with one task, for a New York number, which is due at the given time.
     struct OneTask(u64);
 
     impl RowsRead for OneTask {

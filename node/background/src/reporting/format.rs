@@ -1,4 +1,4 @@
-//! Labels, values and links as HTML reports show them.
+//! Formatting of labels, values and links for HTML reports.
 
 use strowger_formats::document::{Cell, Table};
 use strowger_model::conversation::Medium;
@@ -6,7 +6,7 @@ use strowger_model::ivr::speech::Language;
 use strowger_service::view::call::summary::format_duration;
 use strowger_site::screen_pop_url::escape;
 
-/// Stands for an undefined value.
+/// Placeholder for an undefined value.
 pub const NONE: &str = "–";
 
 /// Returns a function that picks the English or the Chinese text.
@@ -33,7 +33,7 @@ pub fn duration(ms: impl Into<Option<u64>>) -> Cell {
     ms.into().map_or_else(|| Cell::new(NONE), |ms| Cell::new(format_duration(ms)))
 }
 
-/// Thousandths as a percentage.
+/// Formats a per-mille value as a percentage.
 pub fn percent(permille: Option<u64>) -> Cell {
     permille.map_or_else(|| Cell::new(NONE), |share| Cell::new(format!("{}.{}%", share / 10, share % 10)))
 }

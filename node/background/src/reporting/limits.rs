@@ -1,4 +1,4 @@
-//! The limits of this crate, each with its reason, beside those that the daemon shares.
+//! Limits and timeouts of reporting, in addition to the daemon's shared limits.
 
 use std::time::Duration;
 
@@ -10,32 +10,31 @@ pub const RENDER_ATTEMPTS: u32 = 5;
 /// The limit for generating and delivering a report, which may read a month of CDRs.
 pub const REPORT_TIMEOUT: Duration = Duration::from_secs(3_600);
 
-/// The longest wait for the end of a period, during which the date may step.
+/// The longest sleep before the end of a period, since the clock may step.
 pub const REPORT_RECHECK: Duration = Duration::from_secs(30);
 
-/// How long after the end of its period a report is written, ms. By then its last calls are over, or
-/// nearly so.
+/// Delay between the end of a period and its report, by which time its last calls have mostly ended.
 pub const REPORT_AFTER_MS: u64 = 300_000;
 
 /// Periods that ended longer ago become dead letters, so that a long shutdown does not flood the recipients.
 pub const REPORTS_LATE_MS: u64 = 35 * 86_400_000;
 
-/// Files of one report in its folder; older ones are removed. That is more than a year of days.
+/// Files retained per report, which covers more than a year of daily runs. Older ones are deleted.
 pub const REPORT_FILES_KEPT: usize = 400;
 
-/// Rows of a report; further ones are left out. A sheet of Excel has no more.
+/// Maximum rows per report, bounded by the size of an Excel worksheet. Further rows are omitted.
 pub const REPORT_ROWS_MAX: usize = 1_000_000;
 
-/// Bytes of a report that is sent by e-mail; mail servers refuse larger ones.
+/// Maximum size of an e-mailed report; mail servers refuse larger ones.
 pub const REPORT_MAIL_BYTES: u64 = 20 << 20;
 
-/// Monthly statements that are made at once; further ones wait. Each reads the records of a month.
+/// Monthly statements generated concurrently; further requests wait. Each reads a month of CDRs.
 pub const STATEMENTS_AT_ONCE: usize = 2;
 
-/// Calls that the link behind a figure of a statement lists at most.
+/// Maximum calls in a statement's drill-down list.
 pub const STATEMENT_CALLS_LISTED: usize = 1_000_000;
 
-/// HTML reports built at once; further requests wait. Each reads all CDRs of its period.
+/// HTML reports built concurrently; further requests wait. Each reads all CDRs of its period.
 pub const OVERVIEWS_AT_ONCE: usize = 2;
 
 /// An HTML report's wait for the reporting database, after which it reads CDRs.
@@ -44,14 +43,14 @@ pub const OVERVIEW_CATCH_UP: Duration = Duration::from_secs(1);
 /// Days in an HTML report; more would not be legible in a chart.
 pub const OVERVIEW_DAYS_MAX: u64 = 366;
 
-/// The same with hourly or 15-minute intervals.
+/// Maximum days in an HTML report with hourly or 15-minute intervals.
 pub const OVERVIEW_INTRADAY_DAYS_MAX: u64 = 31;
 
-/// CDRs that an HTML report adds up. Beyond that it omits the sections that need them, and says so.
+/// Maximum CDRs that an HTML report aggregates. Beyond that, it omits the sections that need them, with a warning.
 pub const OVERVIEW_CDRS_MAX: usize = 2_000_000;
 
-/// Rows of a saved report in a chart or on the report page: more than a year of days. A note says if it has more.
+/// Rows of a saved report in a chart or on the report page: more than a year of days. A note indicates truncation.
 pub const SAVED_ROWS_SHOWN: usize = 400;
 
-/// The report page starts no further saved report after this time, and says so.
+/// After this time, the report page skips the remaining saved reports, with a note.
 pub const SAVED_REPORTS_BUDGET: Duration = Duration::from_secs(45);

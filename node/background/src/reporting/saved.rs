@@ -42,7 +42,7 @@ pub fn list<'s>(site: &'s Site, client: Option<&str>) -> Vec<SavedReport<'s>> {
         .collect()
 }
 
-/// A section for each report. One that fails shows its error.
+/// Renders one section per report. A failed report shows its error.
 pub async fn sections(
     context: &NodeContext,
     reports: Vec<SavedReport<'_>>,
@@ -88,7 +88,7 @@ impl SavedReport<'_> {
         }
     }
 
-    /// Its query for a viewer.
+    /// Builds the SQL job for a viewer.
     pub fn job(&self, context: &NodeContext, mut viewer: Viewer, period: (TimeMs, TimeMs)) -> Job {
         if let Some(client) = &self.spec.client {
             let state = context.state.read();
@@ -153,7 +153,7 @@ impl SavedReport<'_> {
     }
 }
 
-/// Turns `average_wait_s` into `Average wait (s)`. A name that is not in snake case stays.
+/// Turns `average_wait_s` into `Average wait (s)`. A name that is not in snake case is unchanged.
 fn heading(column: &str) -> String {
     if !column.chars().all(|letter| matches!(letter, 'a'..='z' | '0'..='9' | '_')) {
         return column.to_owned();
@@ -188,7 +188,7 @@ fn cells(result: &QueryResult, rows_max: usize) -> Vec<Vec<String>> {
     rows().map(|row| row.iter().zip(&precisions).map(|(value, precision)| cell(value, *precision)).collect()).collect()
 }
 
-/// The columns after the first that have a number.
+/// The numeric columns, excluding the first, which holds the labels.
 fn numeric_columns(result: &QueryResult) -> impl Iterator<Item = usize> {
     (1..result.columns.len())
         .filter(|column| result.rows.iter().any(|row| row.get(*column).is_some_and(Value::is_number)))

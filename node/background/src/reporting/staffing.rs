@@ -1,4 +1,4 @@
-//! Staffing per interval. Agent time is not stored per queue, so a queue's is that of its current members.
+//! Staffing per interval. Agent time is not stored per queue, so a queue's staffing is that of its current members.
 
 use std::collections::BTreeMap;
 
@@ -11,8 +11,8 @@ use strowger_model::statistics::tally::permille;
 use strowger_service::NodeContext;
 use strowger_service::security::access_scope::AccessScope;
 
-/// Reads the intervals of each subject that `is_wanted` selects. They are read one subject at a time, so that
-/// the query limit does not cap the number of agents. Outcomes are not read.
+/// Reads the intervals of each subject that `predicate` selects, one subject at a time, so that the query limit does
+/// not cap the number of agents. Outcomes are not read.
 pub(crate) fn each_interval(
     context: &NodeContext,
     wanted: &IntervalSelection,

@@ -27,7 +27,7 @@ use crate::delivery::smtp::is_partial;
 use crate::jobs::Failure;
 use crate::reporting::limits;
 
-/// How often the date and the leadership are looked at.
+/// How often the date and leadership are checked.
 const TICK: Duration = Duration::from_secs(5);
 const MAIL_RETRY: Duration = Duration::from_secs(60);
 /// Time for a day's last entries to be applied.

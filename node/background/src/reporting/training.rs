@@ -12,7 +12,7 @@ use strowger_model::time::TimeMs;
 use strowger_model::training::{Training, TrainingRow};
 use strowger_service::view::quality::training_call;
 
-/// The wanted calls that started in the period, newest first. Blocks.
+/// The matching calls that started in the period, newest first. Blocking.
 pub fn calls(
     rows: &dyn RowsRead,
     period: Range<TimeMs>,
@@ -27,7 +27,7 @@ pub fn calls(
     calls
 }
 
-/// One line for each agent of these calls.
+/// Per-agent totals of these calls.
 pub fn totals(calls: &[api::TrainingCall]) -> Vec<api::TrainingTotals> {
     let mut agents = BTreeMap::<&str, (api::TrainingTotals, u64)>::new();
     for call in calls {

@@ -20,7 +20,7 @@ pub struct Endpoint {
 }
 
 impl Endpoint {
-    /// Opens the endpoint's secret.
+    /// Builds the HTTP client and decrypts the endpoint's API key.
     pub fn new(context: &NodeContext, site: &Site, name: &str) -> Result<Self, String> {
         let spec = site.transcription.get(name).ok_or("it is no longer configured")?;
         let authorities = http_client::parse_ca_certificates(spec.authorities.as_deref().unwrap_or_default())?;
@@ -34,7 +34,7 @@ impl Endpoint {
         Ok(Self { spec: Arc::new(spec.clone()), client, token })
     }
 
-    /// The engine's text for a WAV file. Blocks.
+    /// Transcribes a WAV file. Blocking.
     pub fn transcribe(&self, wav: &[u8]) -> Result<String, Failure> {
         let boundary = format!("{:032x}", rand::random::<u128>());
         let (media_type, form) = (format!("multipart/form-data; boundary={boundary}"), self.form(&boundary, wav));

@@ -21,10 +21,10 @@ use crate::transcription::endpoint::{Endpoint, without_annotations};
 use crate::transcription::limits;
 use crate::transcription::vad::{self, FRAME};
 
-/// Frames that are read at once to measure their levels: half a minute.
+/// Frames per read for level measurement: half a minute.
 const WINDOW: usize = 1_500;
 
-/// Transcribes the utterances that are not in `done` yet, and returns the result to commit.
+/// Transcribes the utterances that are not in `transcribed` yet, and returns the result to commit.
 pub async fn transcribe(
     context: &NodeContext,
     site: Arc<Site>,

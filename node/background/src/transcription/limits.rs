@@ -1,4 +1,4 @@
-//! The limits of this crate, each with its reason, beside those that the daemon shares.
+//! Limits and timeouts of transcription, in addition to the daemon's shared limits.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(300);
 /// Size of a response, which holds at most 30 s of speech. A larger one is an error.
 pub const RESPONSE_BYTES: u64 = 1 << 20;
 
-/// Detected speech from which an entirely empty result is the engine's fault. Less may be a cough or a beep.
+/// Minimum detected speech for which an entirely empty result is an engine error. Less may be a cough or a beep.
 pub const SPEECH_MIN_MS: u64 = 2_000;
 
 /// A queue that has not been empty for this long raises the backlog alarm.

@@ -1,5 +1,5 @@
-//! One job queue per endpoint, on the leader. A recording stays queued until its result is committed, so a
-//! successor repeats at most those that were in progress.
+//! One job queue per endpoint, on the leader. A recording stays queued until its result is committed, so a new leader
+//! repeats at most those that were in progress.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -48,7 +48,7 @@ struct TranscriptionQueue {
     name: String,
     concurrency: usize,
     partial: Mutex<BTreeMap<String, PartialResult>>,
-    /// Since when the queue has not been empty.
+    /// When the queue last became non-empty.
     busy_since: Mutex<Option<Instant>>,
 }
 
@@ -78,7 +78,7 @@ impl Queue for TranscriptionQueue {
         let Some(recording) = self.pending(job) else {
             return Ok(Outcome::Obsolete);
         };
-        // The date may have stepped back.
+        // The clock may have stepped back.
         let age_ms = recording.ended_at.map_or(0, |end| self.context.now().distance(end));
         if let Some(wait_ms) = limits::RECORDING_SETTLED_MS.checked_sub(age_ms) {
             return Ok(Outcome::Postponed(Duration::from_millis(wait_ms)));
@@ -88,7 +88,7 @@ impl Queue for TranscriptionQueue {
         let partial = Arc::clone(self.partial.lock().entry(job.item.clone()).or_default());
         let mut done = partial.lock().await;
         let change = transcribe(&self.context, site, &endpoint, &recording, &mut done, attempt).await;
-        // The words of somebody who was erased meanwhile must not enter the log.
+        // The transcript of a subject who was erased meanwhile must not enter the log.
         if self.pending(job).is_none() {
             return Ok(Outcome::Obsolete);
         }

@@ -1,4 +1,5 @@
-//! Voice activity detection: cuts one channel into utterances. Whisper invents text for silence, so none is sent.
+//! Voice activity detection: splits one channel into utterances. Whisper hallucinates text for silence, so none is
+//! sent.
 
 use std::ops::Range;
 
@@ -8,7 +9,7 @@ pub const FRAME: usize = 160;
 const PAUSE: usize = 60;
 /// Frames kept on either side, for quiet consonants.
 const MARGIN: usize = 15;
-/// Fewer voiced frames are a click.
+/// A run with fewer voiced frames is discarded as a click.
 const VOICED_MIN: usize = 6;
 /// Frames in an utterance, so that it fits Whisper's 30 s window.
 const LENGTH_MAX: usize = 1_400;

@@ -1,8 +1,7 @@
-//! Conditions: what is wrong with this node, as it reports to every node.
+//! The alarms of this node, replicated to all nodes.
 //!
-//! Any part of the daemon raises a condition and clears it again. Both are cheap, may be
-//! repeated and never wait. [`run`] reports changes to the other nodes through the log, at
-//! most every two seconds. While the log takes nothing, only this node shows them.
+//! Any part of the daemon may raise and clear an alarm. Both are cheap, idempotent and non-blocking. [`run`] replicates
+//! changes through the log, at most every two seconds. While nothing can be committed, only this node shows them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,21 +21,19 @@ use tokio::sync::Notify;
 pub use crate::clock::wall;
 use crate::fault::code;
 
-/// Shortest time between two reports, so that a condition that comes and goes quickly does not
-/// fill the log.
+/// Minimum time between reports, so that a flapping alarm does not flood the log.
 const PAUSE: Duration = Duration::from_secs(2);
-/// Shortest time after which a mere change of the text is reported, such as the space left on a
-/// disk.
+/// Minimum time before reporting a text-only change, such as the free space on a disk.
 const REWORDED: Duration = Duration::from_secs(30);
-/// How often the conditions are compared with those in the log, in case a report was lost.
+/// How often the alarms are reconciled with the replicated state, in case a report was lost.
 const LOOK: Duration = Duration::from_secs(5);
 const PROPOSE: Duration = Duration::from_secs(2);
-/// Conditions stored at once; further ones are dropped.
+/// Maximum number of active alarms; further ones are dropped.
 const HELD_MAX: usize = 1_024;
 
 type Held = BTreeMap<(&'static str, String), NodeAlarm>;
 
-/// The conditions of this node. Cheap to clone; every clone shows the same.
+/// The active alarms of this node. Cheap to clone; clones share their state.
 #[derive(Clone, Default)]
 pub struct NodeAlarms(Arc<Inner>);
 
@@ -47,9 +44,8 @@ struct Inner {
 }
 
 impl NodeAlarms {
-    /// Raises a condition: `code` has a page in `docs/errors`, `key` says what it concerns (an
-    /// address, a file, an extension). If it is raised again under the same code and key, there is
-    /// still one condition, with the latest text and the first time.
+    /// Raises an alarm. `code` has a page in `docs/errors`, and `key` identifies the affected entity, such as an
+    /// address, file or extension. Raising the same code and key again updates the text and keeps the start time.
     pub fn raise(
         &self,
         code: &'static str,
@@ -120,11 +116,11 @@ impl NodeAlarms {
         }
     }
 
-    /// The conditions now, the worst first, at most as many as a node may report.
+    /// The active alarms, most severe first, up to the number that a node may report.
     pub fn list(&self) -> Vec<NodeAlarm> {
         let mut list: Vec<NodeAlarm> = self.0.held.lock().values().cloned().collect();
         list.sort_by_key(|one| (std::cmp::Reverse(one.severity), one.since));
-        // Codes take turns, so that one cannot crowd out the others.
+        // Round-robin over codes, so that one cannot crowd out the others.
         let (mut counts, mut ranked) = (BTreeMap::<String, usize>::new(), Vec::new());
         for (position, one) in list.into_iter().enumerate() {
             let turn = counts.entry(one.code.clone()).or_default();
@@ -168,11 +164,11 @@ enum Difference {
     None,
     /// Only texts differ.
     Words,
-    /// A condition was raised or cleared.
+    /// An alarm was raised or cleared.
     Things,
 }
 
-/// Compares two lists, except for the times.
+/// Compares two alarm lists, ignoring timestamps.
 fn difference(ours: &[NodeAlarm], told: &[NodeAlarm]) -> Difference {
     let timeless = |one: &NodeAlarm| NodeAlarm { since: TimeMs(0), ..one.clone() };
     let all = |is: &dyn Fn(&NodeAlarm, &NodeAlarm) -> bool| {
@@ -188,7 +184,7 @@ fn difference(ours: &[NodeAlarm], told: &[NodeAlarm]) -> Difference {
     }
 }
 
-/// Reports the conditions of this node to the others, for ever.
+/// Replicates this node's alarms to the other nodes. Never returns.
 pub async fn run(
     conditions: NodeAlarms,
     commands: CommandClient,
@@ -212,7 +208,7 @@ pub async fn run(
         if is_new {
             last = Instant::now();
             let command = Command::Conditions { node, incarnation, conditions: list };
-            // Not committed: the next round reports it again.
+            // If it is not committed, the next iteration retries.
             if let Err(why) = commands.propose(&command, PROPOSE).await {
                 tracing::debug!(%why, "cannot replicate this node's alarms yet");
             }

@@ -1,6 +1,6 @@
-//! The note that `strowgerd backup` leaves in the data folder of its node: when it has taken a backup, or why it
-//! could not, and which ones are still there. The node tells the others, so that each can say how old the newest
-//! backup is, and which ones still have something of a person who was erased.
+//! The status file that `strowgerd backup` writes to the node's data directory: the time of the last backup, the last
+//! failure, and the retained backups. The node replicates it, so that any node can report the age of the newest backup,
+//! and which backups still contain an erased person's data.
 
 use std::fs::{File, Permissions};
 use std::io::Write;
@@ -13,11 +13,11 @@ use crate::alarms::wall;
 use crate::fault::OperatorError;
 
 const FILE: &str = "backups.json";
-/// Bytes of the file that are read. It has some hundred for each backup.
+/// Read limit for the file, which takes a few hundred bytes per backup.
 const BYTES_MAX: u64 = 256 << 10;
 
-/// Notes how an attempt has ended: with these backups, of which the newest is new, or with a fault. A node that has
-/// never run has nothing to tell, and its folder stays as it is.
+/// Records the result of a backup attempt: the retained backups, including the new one, or the error. The directory of
+/// a node that has never run is left untouched.
 pub fn record_attempt(data: &Path, ended: Result<Vec<RetainedBackup>, &OperatorError>) {
     if !data.join("identity/incarnations").exists() {
         return;
@@ -41,13 +41,14 @@ pub fn record_key_saved(data: &Path) {
 }
 
 fn replace(data: &Path, note: BackupStatus) {
-    // A longer one could not be read again.
+    // Truncated, since a longer file could not be read back.
     if let Err(why) = write(data, &note.truncated()) {
         eprintln!("cannot record the backup status: {why}");
     }
 }
 
-/// These backups, and those from before that are still there. A folder that cannot be reached now may have its own.
+/// Merges the new backups with earlier ones that still exist. A backup whose parent directory is unreachable is assumed
+/// to exist.
 fn with_others(new: Vec<RetainedBackup>, mut before: Vec<RetainedBackup>) -> Vec<RetainedBackup> {
     before.retain(|one| {
         let place = Path::new(&one.place);
@@ -59,19 +60,19 @@ fn with_others(new: Vec<RetainedBackup>, mut before: Vec<RetainedBackup>) -> Vec
     before
 }
 
-/// Replaces the file. The daemon can read it, also if root has written it.
+/// Atomically replaces the file. The daemon can read it even if root wrote it.
 fn write(data: &Path, note: &BackupStatus) -> std::io::Result<()> {
     let draft = data.join(format!("{FILE}.new"));
-    // It may be left from an attempt that was broken off. A link is not followed.
+    // An interrupted attempt may have left it behind. Creating it afresh avoids following a symlink.
     let _ = std::fs::remove_file(&draft);
     let mut file = File::create_new(&draft)?;
-    // The umask of root may withhold it from everybody else.
+    // Root's umask might make it unreadable to other users.
     file.set_permissions(Permissions::from_mode(0o644))?;
     file.write_all(&serde_json::to_vec(note)?)?;
     std::fs::rename(&draft, data.join(FILE))
 }
 
-/// The note in a data folder. Without one, no backup is known.
+/// Reads the status from a data directory. Returns the default if it is missing or unreadable.
 pub fn read(data: &Path) -> BackupStatus {
     use std::io::Read;
     let read = File::open(data.join(FILE)).and_then(|file| {

@@ -1,6 +1,5 @@
-//! `strowgerd init` and `strowgerd join`: give a node its identity, and write the files that
-//! operators' commands need to reach the cluster (the admin token and the certificate of its
-//! authority).
+//! `strowgerd init` and `strowgerd join`: create a node's identity, and write the files that the CLI needs to reach the
+//! cluster (the admin token and the CA certificate).
 
 use std::io::Write;
 use std::net::SocketAddr;
@@ -16,10 +15,10 @@ use crate::config::NodeConfig;
 use crate::fault::{OperatorError, code};
 use crate::secrets::Vault;
 
-/// Founds a cluster that has only this node.
+/// Bootstraps a single-node cluster.
 ///
 /// # Errors
-/// If the data folder cannot be written, or has an identity already.
+/// If the data directory is not writable, or already has an identity.
 pub fn init(config: &NodeConfig, name: &str) -> Result<Identity, OperatorError> {
     prepare(config)?;
     let made = identity::init(&config.data, name, config.id, cluster_address(config));
@@ -28,11 +27,11 @@ pub fn init(config: &NodeConfig, name: &str) -> Result<Identity, OperatorError> 
     Ok(identity)
 }
 
-/// Joins the cluster of `token` with this number, or with the one that the cluster gives. The token
-/// must have been made for that number, or for any.
+/// Joins the cluster of `token` with the given node id, or with one that the cluster assigns. The token must be valid
+/// for that id, or for any.
 ///
 /// # Errors
-/// Each reason has its own code. A join that failed leaves nothing behind.
+/// Each cause has its own code. A failed join leaves nothing behind.
 pub fn join(config: &NodeConfig, token: &str, number: Option<u64>) -> Result<JoinedNode, OperatorError> {
     prepare(config)?;
     let joined = identity::join_as(&config.data, token.trim(), number, cluster_address(config));
@@ -49,8 +48,7 @@ pub fn join(config: &NodeConfig, token: &str, number: Option<u64>) -> Result<Joi
     Ok(joined)
 }
 
-/// The identity of the node and the keys of its cluster. Also writes the files for operators'
-/// commands that are missing.
+/// Loads the node's identity and the cluster's keys, and recreates missing CLI access files.
 ///
 /// # Errors
 /// If there is no identity, or it belongs to another node.
@@ -62,8 +60,7 @@ pub fn load(config: &NodeConfig) -> Result<(Identity, Vault), OperatorError> {
         let place = config.file.display().to_string();
         return Err(OperatorError::new(code::NODE_FILE_VALUE, what, next).at(place));
     }
-    // The admin token may have been renewed. That is known once the node runs; then it writes the
-    // right one.
+    // The admin token may have been rotated. The node learns that once it runs, and then writes the current one.
     if !token_file(&config.data).is_file() {
         write_first_token(&config.data, &identity)?;
     }
@@ -110,7 +107,7 @@ fn of_identity(error: &IdentityError) -> OperatorError {
     OperatorError::from_error(code::DATA_FOLDER, error, next)
 }
 
-/// The admin token that the file holds.
+/// Reads the admin token from its file.
 pub fn read_token(data: &Path) -> Result<String, OperatorError> {
     let path = token_file(data);
     let text = std::fs::read_to_string(&path).map_err(|error| of_data(&path, &error))?;
@@ -137,7 +134,7 @@ pub fn ca_bundle(identity: &Identity) -> String {
     identity.ca_bundle().iter().map(|ca| pem(ca)).collect()
 }
 
-/// Writes the URLs of the nodes beside the token. The command line on this machine asks them when this node is dead.
+/// Writes the node URLs next to the token, so that the local CLI can fail over when this node is down.
 pub fn write_nodes(data: &Path, urls: &[String]) -> Result<(), OperatorError> {
     let text = format!("{}\n", urls.join("\n"));
     write_unless_there(&token_file(data).with_extension("token.nodes"), &text, 0o600)
@@ -164,8 +161,7 @@ pub fn fingerprint(certificate: &[u8]) -> String {
     pairs.join(":")
 }
 
-/// A certificate in PEM format (RFC 7468 §5). The line before it is for people; readers pass over
-/// it (§2).
+/// Encodes a certificate as PEM (RFC 7468 §5). Parsers skip the explanatory fingerprint line before it (§2).
 pub fn pem(certificate: &[u8]) -> String {
     const LINE: usize = 64;
     let base64 = base64::engine::general_purpose::STANDARD.encode(certificate);

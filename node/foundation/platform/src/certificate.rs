@@ -1,18 +1,16 @@
-//! The certificates with which a node serves: one for HTTPS at its own address, and one for SIP over
-//! TLS at service addresses.
+//! A node's server certificates: one for HTTPS on its own address, and one for SIP over TLS on service addresses.
 //!
-//! A node needs nobody to make them, because every node has the key of the cluster's CA. They are valid
-//! for a year and replaced every month, and as soon as the machine's clock was set right, their names or the
-//! CA changed, or an operator asks. Open connections keep the one they began with. Nothing is stored: a
-//! node that starts makes new ones, since it may have moved.
+//! Every node has the cluster CA's key, so it issues them itself. They are valid for a year. They are renewed monthly,
+//! and immediately when the system clock is corrected, their names or the CA change, or an operator requests it. Open
+//! connections keep their original certificate. Nothing is stored: a node issues new ones at startup, since its address
+//! may have changed.
 //!
-//! Some phones compare the address of their server only with host names. So the certificate for SIP names IPv4
-//! addresses twice, and that for HTTPS does not.
+//! Some phones match the server address only against DNS names, so the SIP certificate lists IPv4 addresses as both IP
+//! and DNS SANs. The HTTPS certificate does not.
 //!
-//! For SIP, an operator may name files with another certificate instead. They are read again when they
-//! have changed.
+//! For SIP, an operator may configure certificate files instead. They are reloaded when they change.
 //!
-//! Between nodes there are other certificates, which have no end (`strowger_cluster::identity`).
+//! Inter-node traffic uses separate certificates that never expire (`strowger_cluster::identity`).
 
 use std::fmt;
 use std::net::IpAddr;
@@ -35,28 +33,28 @@ use crate::config::TlsFiles;
 use crate::fault::code;
 use crate::limits;
 
-/// Makes a certificate of that which [`Source::now`] says, valid between these seconds since 1970.
+/// Issues a certificate for the current [`Source::inputs`], valid for the given range of Unix seconds.
 type Make = dyn Fn(&str, &Range<u64>) -> Result<CertifiedKey, String> + Send + Sync;
 
 struct Source {
-    /// The protocol that is served with them, as alarms name it.
+    /// The protocol name used in alarms.
     protocol: &'static str,
-    /// Says of what the next one would be made: names, or the state of files. When that changes, the one
-    /// in use is replaced at once.
+    /// Returns the inputs of the next certificate: its names, or the file metadata. A change triggers immediate
+    /// renewal.
     now: Box<dyn Fn() -> String + Send + Sync>,
     make: Box<Make>,
-    /// Each new generation replaces the certificate too.
+    /// A new keyring generation also triggers renewal.
     keyring: Keyring,
-    /// They come from the cluster's own authority, which hardly anybody else knows.
+    /// Issued by the cluster CA, which third parties rarely trust.
     is_private: bool,
-    /// The next step for an operator when none can be made.
+    /// The remedy suggested to the operator when issuing fails.
     next: &'static str,
 }
 
-/// The certificate in use, and the way to the next one.
+/// The active certificate and its renewal source.
 pub struct Certificate {
     source: Source,
-    /// The cluster CA, while an operator's files have never been usable.
+    /// The cluster CA, used until the operator's files first load successfully.
     fallback: Option<Source>,
     served: Mutex<Served>,
     /// The public DNS name and the certificate installed for it.
@@ -98,8 +96,8 @@ impl ResolvesServerCert for Certificate {
     }
 }
 
-/// Some carriers and other exchanges want to see a certificate of those who connect. One of the cluster's authority
-/// is shown only to those who name that among the authorities they trust: others would end the connection.
+/// Some carriers and PBXs request a client certificate. A certificate from the cluster CA is presented only to servers
+/// that list that CA as acceptable, because others would abort the handshake.
 impl ResolvesClientCert for Certificate {
     fn resolve(&self, authorities: &[&[u8]], _schemes: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
         self.follow_names();
@@ -115,7 +113,7 @@ impl ResolvesClientCert for Certificate {
 }
 
 impl Certificate {
-    /// The certificate for HTTPS of a node that is served at these addresses.
+    /// Creates the HTTPS certificate for a node that listens on `addresses`.
     pub fn for_https(keyring: impl Into<Keyring>, addresses: &[IpAddr]) -> Result<Arc<Self>, String> {
         let names: Vec<String> = addresses.iter().map(ToString::to_string).collect();
         let names = names.join(" ");
@@ -131,9 +129,9 @@ impl Certificate {
         Self::new(source, wall()).map(Arc::new)
     }
 
-    /// The certificate for SIP over TLS and for secure WebSockets. `names` gives the addresses and host
-    /// names under which phones know the exchange, separated by spaces. As long as the files of `tls`
-    /// cannot be used, phones get one of the cluster's CA.
+    /// Creates the certificate for SIP over TLS and secure WebSockets. `names` returns the space-separated addresses
+    /// and host names that phones use to reach the PBX. Falls back to the cluster CA until the files in `tls` are
+    /// usable.
     pub fn for_sip(
         keyring: impl Into<Keyring>,
         names: impl Fn() -> String + Send + Sync + 'static,
@@ -161,7 +159,7 @@ impl Certificate {
             is_private: false,
             next: "check the files set under [tls] in the node file",
         };
-        // The first look finds that the fallback was made of something else, and tells why.
+        // The first check finds that the fallback's inputs differ, and reports why the files failed to load.
         let served = serve(&theirs, wall()).or_else(|_| serve(&ours, wall()))?;
         Ok(Arc::new(Self {
             source: theirs,
@@ -185,7 +183,7 @@ impl Certificate {
         self.served.lock().ends
     }
 
-    /// Replaces it in time, for ever. If that fails, it is an alarm and tried again.
+    /// Runs the renewal loop. A failed renewal raises an alarm and is retried.
     pub async fn run_renewal(self: Arc<Self>, conditions: NodeAlarms) {
         let keyring = &self.source.keyring;
         let mut generation = keyring.generation();
@@ -209,7 +207,7 @@ impl Certificate {
         }
     }
 
-    /// Replaces it if that is due.
+    /// Renews the certificate if it is due.
     fn renew(&self, now: TimeMs) -> Result<(), String> {
         let is_private = self.served.lock().is_private;
         if let Some(fallback) = self.fallback.as_ref().filter(|_| is_private) {
@@ -229,11 +227,11 @@ impl Certificate {
         Ok(())
     }
 
-    /// Called for each connection: a phone that reaches the exchange by a name which the site has just got would
-    /// refuse a certificate without it. Files are left to the next look, since reading them could block.
+    /// Called for each connection, because a phone that connects by a newly added name would reject a certificate
+    /// without it. Files are left to the periodic check, since reading them could block.
     fn follow_names(&self) {
         if self.source.is_private {
-            // If it fails, the next look tells why, and the one in use is shown until then.
+            // On failure the active certificate stays in use, and the next check reports the error.
             let _ = self.renew(wall());
         }
     }
@@ -257,7 +255,7 @@ impl Certificate {
 }
 
 fn serve(source: &Source, now: TimeMs) -> Result<Served, String> {
-    // Clients whose clock is behind accept it as well.
+    // Backdated for clients whose clock is slow.
     let from = now.before(limits::CERTIFICATE_BEFORE_MS);
     let ends = now.plus(limits::CERTIFICATE_VALID_MS);
     let made_of = (source.now)();
@@ -273,7 +271,7 @@ fn serve(source: &Source, now: TimeMs) -> Result<Served, String> {
     })
 }
 
-/// True if the authority with this name (DER) has signed the certificate.
+/// Whether `name` (DER) is the certificate's issuer.
 fn is_issuer(key: &CertifiedKey, name: &[u8]) -> bool {
     let own = key.cert.first();
     let own = own.map(|own| X509Certificate::from_der(own.as_ref()));
@@ -288,7 +286,7 @@ fn end_of(key: &CertifiedKey) -> Result<TimeMs, String> {
     Ok(TimeMs(ends.saturating_mul(1_000)))
 }
 
-/// Certificates of the cluster's CA, for names separated by spaces.
+/// Returns an issuer that signs certificates for space-separated names with the cluster CA.
 fn by_cluster(keyring: Keyring, addresses: SanFormat) -> Box<Make> {
     Box::new(move |names, valid| {
         let names: Vec<String> = names.split(' ').map(ToOwned::to_owned).collect();
@@ -323,7 +321,7 @@ fn read(files: &TlsFiles) -> Result<CertifiedKey, String> {
     certified(chain, key)
 }
 
-/// A text that changes with these files.
+/// A string that changes whenever the files do.
 fn state_of(files: &TlsFiles) -> String {
     let times = [&files.certificate, &files.key].map(|file| {
         let about = std::fs::metadata(file);
@@ -352,7 +350,7 @@ mod tests {
 
     const DAY_MS: u64 = 86_400_000;
 
-    /// A certificate made on day 1,000, and a switch that lets the next ones fail.
+    /// Returns a certificate issued on day 1,000, and a flag that makes renewals fail.
     fn certificate() -> (Certificate, Arc<AtomicBool>) {
         let keyring = Keyring::from(identity());
         let made = by_cluster(keyring.clone(), SanFormat::Usual);
@@ -454,7 +452,7 @@ mod tests {
         assert_eq!(host_names(&programs), [&*host]);
     }
 
-    /// The host names in the certificate that is served, in their order.
+    /// The DNS SANs of the active certificate, in order.
     fn host_names(certificate: &Certificate) -> Vec<String> {
         let key = key(certificate);
         let (_, own) = X509Certificate::from_der(key.cert[0].as_ref()).expect("a certificate");
@@ -467,7 +465,7 @@ mod tests {
         hosts.collect()
     }
 
-    /// True if a program of ours that trusts this authority takes the certificate for that of `server`.
+    /// Whether a rustls client that trusts `authority` accepts the certificate for `server`.
     fn is_proved(authority: &Identity, certificate: &Certificate, server: &str) -> bool {
         let mut roots = RootCertStore::empty();
         let authority = authority.ca_certificate().to_vec();

@@ -1,4 +1,5 @@
-//! The daemon's two clocks: cluster time, for everything that it decides, and the system clock, which only votes.
+//! The daemon's two clocks: cluster time, which drives all decisions, and the system clock, which is only an input to
+//! cluster time.
 
 use std::sync::OnceLock;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -12,7 +13,8 @@ use crate::alarms::NodeAlarms;
 use crate::fault::code;
 use crate::{clock_offset, limits};
 
-/// Checks in a row that must find skew. By then cluster time has followed a majority.
+/// Consecutive checks that must find skew before the alarm is raised. By then cluster time has converged on the
+/// majority.
 const SKEW_CHECKS: u32 = 4;
 
 type Reader = Box<dyn Fn() -> Option<u64> + Send + Sync>;
@@ -34,7 +36,7 @@ pub fn system() -> TimeMs {
     TimeMs(u64::try_from(since.unwrap_or_default().as_millis()).unwrap_or(u64::MAX))
 }
 
-/// Reports a system clock that differs from cluster time. As a condition, the alarm reaches every node.
+/// Raises an alarm when the system clock differs from cluster time. Node alarms propagate to every node.
 pub async fn watch_skew(node: NodeId, conditions: NodeAlarms) {
     let mut every = beat::aligned_interval(limits::CHECK_INTERVAL);
     let (key, mut checks) = (node.to_string(), 0_u32);

@@ -1,6 +1,6 @@
-//! Words for clocks that are off.
+//! Formats clock offsets.
 
-/// How far a clock is off, such as `2 h ahead of`; negative offsets are behind.
+/// Describes an offset, such as `2 h ahead of`; negative offsets are behind.
 pub fn describe_offset(offset_ms: i64) -> String {
     const UNITS: [(u64, &str); 4] = [(86_400_000, "days"), (3_600_000, "h"), (60_000, "min"), (1_000, "s")];
     let ms = offset_ms.unsigned_abs();

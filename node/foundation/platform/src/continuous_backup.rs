@@ -1,4 +1,4 @@
-//! The settings of continuous backup, and its progress as this node has confirmed it in the archive.
+//! Continuous backup settings, and the progress that this node has confirmed in the archive.
 
 use std::time::{Duration, Instant};
 
@@ -16,10 +16,10 @@ pub struct Settings {
     pub interval: Duration,
 }
 
-/// What the archive held when this node last read it.
+/// The archive's state when this node last read it.
 #[derive(Clone, Debug)]
 pub struct Progress {
-    /// Everything that this node had applied by then is restorable. Starts as the time of the node's start.
+    /// Everything that this node had applied by this time is restorable. Initially the node's start time.
     pub confirmed: Instant,
     /// The last archived log index.
     pub index: u64,
@@ -28,7 +28,7 @@ pub struct Progress {
 }
 
 impl Progress {
-    /// An upper bound of what the loss of all nodes would cost now.
+    /// An upper bound on the data lost if all nodes failed now.
     pub fn lag_ms(&self) -> u64 {
         u64::try_from(self.confirmed.elapsed().as_millis()).unwrap_or(u64::MAX)
     }

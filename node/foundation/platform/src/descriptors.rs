@@ -1,8 +1,7 @@
-//! File descriptors of this process: how many there may be, and how many each part may take.
+//! The process's file descriptor limit, and each subsystem's share of it.
 //!
-//! Connections, RTP ports and the store all take descriptors from one limit. If the store gets
-//! none for its next file, it cannot write, and the node ends. So everything that outsiders can
-//! open is limited to its share, and the store's share is never given to them.
+//! Connections, RTP ports and the store all draw on one limit. If the store cannot open its next file, it cannot write,
+//! and the node exits. So everything that remote peers can open is capped, and the store's share is reserved.
 
 use std::fs::File;
 use std::os::fd::OwnedFd;
@@ -17,14 +16,13 @@ use crate::alarms::NodeAlarms;
 use crate::fault::{OperatorError, code};
 use crate::limits;
 
-/// With fewer, no part could work.
+/// The minimum limit at which the node can run.
 const LEAST: usize = 512;
-/// With fewer, an exchange with a thousand calls reaches the limit: an alarm says so.
+/// A lower limit is exhausted by a thousand calls, so it raises an alarm.
 pub const FEW: usize = 16_384;
-/// With this many, each part reaches its own limit first.
+/// At this limit, every subsystem reaches its own cap first.
 const AMPLE: usize = 65_536;
-/// Log, pollers, sockets of service addresses, connections between nodes, sound files, and questions of
-/// flows to other hosts.
+/// Reserved for the log, pollers, service address sockets, inter-node connections, audio files and IVR lookups.
 const OWN: usize = 224;
 /// Web chat visitors per node. Each takes a task and TLS buffers.
 const CHAT_MAX: usize = 4_096;
@@ -32,22 +30,22 @@ const CHAT_MAX: usize = 4_096;
 const CTI_MAX: usize = 512;
 /// Files the store writes and locks, besides those it keeps open for reading.
 const STORE_WRITES: usize = 32;
-/// Descriptors that can be closed last: those of the sockets for neighbours, in IPv4 and IPv6.
+/// Low-numbered descriptors, which are closed last: for the IPv4 and IPv6 neighbour discovery sockets.
 const CLOSED_LAST: usize = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FdBudget {
-    /// All descriptors of the process.
+    /// The process's open file limit.
     pub limit: usize,
     /// Files the store keeps open for reading.
     pub store_files: usize,
-    /// Connections to the HTTP interface, at each address it listens at.
+    /// HTTP API connections per listen address.
     pub http: usize,
     /// WebSockets of web chat visitors.
     pub chat: usize,
     /// AMI and CSTA connections.
     pub cti: usize,
-    /// Connections of phones that fetch their settings.
+    /// Phone provisioning connections.
     pub phone_files: usize,
     /// TCP connections of phones and trunks.
     pub sip: usize,
@@ -60,31 +58,31 @@ impl FdBudget {
         let store_files = (limit / 8).min(512);
         let http = (limit / 20).min(limits::CONNECTIONS_MAX);
         let phone_files = (limit / 40).min(limits::PHONE_FILE_CONNECTIONS);
-        // A small limit is left to telephony.
+        // With a low limit, all of it goes to telephony.
         let chat = (limit.saturating_sub(1_000) / 14).min(CHAT_MAX);
         let cti = (limit.saturating_sub(1_000) / 48).min(CTI_MAX);
-        // The interface may listen at two addresses.
+        // The API may listen on two addresses.
         let web = 2 * (http + limits::CONNECTIONS_KEPT) + phone_files + cti + chat;
         let left = limit.saturating_sub(OWN + STORE_WRITES + store_files + web);
-        // The audio of a call takes four descriptors, a phone over TCP one.
+        // A call's RTP takes four descriptors; a phone over TCP takes one.
         let sip = (left / 4).min(SIP_CONNECTIONS_MAX);
         Self { limit, store_files, http, chat, cti, phone_files, sip, rtp_pairs: (left - sip) / 2 }
     }
 }
 
 static SHARES: OnceLock<FdBudget> = OnceLock::new();
-/// Files that only keep low numbers free for [`move_to_low_fd`].
+/// Placeholders that reserve low descriptor numbers for [`move_to_low_fd`].
 static LOW: Mutex<Vec<OwnedFd>> = Mutex::new(Vec::new());
 
-/// The shares of this process; before [`raise_limit`] was called, those of an ample limit.
+/// The process's budget. Assumes an ample limit until [`raise_limit`] has been called.
 pub fn fd_budget() -> FdBudget {
     SHARES.get().copied().unwrap_or_else(|| FdBudget::from_limit(AMPLE))
 }
 
-/// Raises the limit of this process as far as the system allows, and divides it.
+/// Raises the soft limit to the hard limit, and computes the budget.
 ///
 /// # Errors
-/// `SW0320` if the system allows too few.
+/// `SW0320` if the limit is too low.
 pub fn raise_limit() -> Result<FdBudget, OperatorError> {
     let few = |what: String| OperatorError::new(code::DESCRIPTORS, what, NEXT);
     let (soft, hard) =
@@ -104,18 +102,17 @@ pub fn raise_limit() -> Result<FdBudget, OperatorError> {
     Ok(shares)
 }
 
-/// Has the kernel enlarge its table of descriptors now, so that it holds this many. Each time it does
-/// so later, the thread that opens a socket waits some 20 ms; a takeover opens hundreds of sockets
-/// while their calls are silent.
+/// Grows the kernel's descriptor table to `count` entries up front. Each later resize stalls the thread that opens a
+/// socket for about 20 ms, and a failover opens hundreds of sockets while their calls have no audio.
 fn make_room(count: usize) {
     let last = i32::try_from(count - 1).unwrap_or(0);
-    // The table keeps its size when the copy is closed. A failure only costs time later.
+    // The table keeps its size when the duplicate is closed. A failure only costs time later.
     let _ = File::open("/").map(|any| fcntl_dupfd_cloexec(any, last));
 }
 
-/// Gives a descriptor a number below those of the cluster's sockets, if one is left. When a process dies,
-/// the kernel closes its descriptors from the highest number down, and a packet socket takes it more than
-/// 10 ms. The other nodes learn of the death by the end of their connections, which must not wait for that.
+/// Renumbers a descriptor below the cluster's sockets, if a low number is still reserved. When a process dies, the
+/// kernel closes its descriptors from the highest number down, and closing a packet socket takes more than 10 ms. Peers
+/// detect the crash when their connections close, which must not be delayed.
 pub fn move_to_low_fd(descriptor: OwnedFd) -> OwnedFd {
     let Some(mut low) = LOW.lock().pop() else {
         return descriptor;

@@ -1,8 +1,7 @@
-//! The disk of a node's data: how much room is left, and what the node does about it.
+//! Monitors free space on the node's data disk.
 //!
-//! If the store cannot write, the node can do nothing any more. So new work is refused while
-//! there is still room to finish what has begun. A reserve file is deleted when other programs
-//! fill the disk completely, and is made again later.
+//! A node whose store cannot write is useless, so new work is refused while there is still space to finish work in
+//! progress. A reserve file is deleted when other programs fill the disk completely, and is recreated later.
 //!
 //! Invariant: nothing here waits for the store.
 
@@ -21,36 +20,36 @@ use strowger_supervisor::task;
 use crate::fault::code;
 
 const MIB: u64 = 1 << 20;
-/// The reserve, in the data folder.
+/// The reserve file, in the data directory.
 const RESERVE: &str = "reserve";
-/// A file written to test whether the disk takes anything at all.
+/// A file written to test whether the disk accepts writes.
 const TRIAL: &str = "trial";
 const TRIAL_BYTES: usize = 1 << 20;
-/// With less than this an operator has to act at once, however small the disk is: the store writes
-/// its log and new files before it removes old ones.
+/// Less free space than this is critical on a disk of any size, because the store writes its log and new files before
+/// it removes old ones.
 pub const STORE_NEEDS: u64 = 96 * MIB;
-/// How often a node checks that waits for room.
+/// Poll interval while waiting for free space.
 const WAIT: Duration = Duration::from_secs(1);
-/// It logs this again after this many checks.
+/// Polls between repeats of the log message.
 const SAY_AGAIN: u32 = 60;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskSpace {
-    /// Bytes that a node may still write.
+    /// Bytes available to the node.
     pub free: u64,
     pub size: u64,
 }
 
 impl DiskSpace {
-    /// The room where `folder` is.
+    /// Measures the file system that contains `dir`.
     pub fn measure(folder: &Path) -> io::Result<Self> {
         let told = statvfs(folder)?;
         let bytes = |blocks: u64| blocks.saturating_mul(told.fragment_size());
         Ok(Self { free: bytes(told.blocks_available()), size: bytes(told.blocks()) })
     }
 
-    /// Below this, new work is refused: the store writes new files before it removes old ones, and
-    /// calls that have begun must be finished.
+    /// Below this, new work is refused: the store writes new files before it removes old ones, and active calls must be
+    /// able to finish.
     fn full_mark(self) -> u64 {
         (self.size / 8).clamp(8 * MIB, 256 * MIB)
     }
@@ -60,7 +59,7 @@ impl DiskSpace {
         (self.size / 4).clamp(16 * MIB, 2_048 * MIB)
     }
 
-    /// Below this, a node does not start: the store has to write what was in memory.
+    /// Below this, a node does not start, because the store has to flush what was in memory.
     fn start_mark(self) -> u64 {
         self.full_mark() / 4
     }
@@ -69,8 +68,7 @@ impl DiskSpace {
         (self.size / 64).clamp(2 * MIB, 64 * MIB)
     }
 
-    /// The state of the disk, if it was `before`. Leaving a state needs some more room than
-    /// entering it, so that it does not keep changing.
+    /// Classifies the free space, with hysteresis relative to the `previous` status to prevent flapping.
     pub fn classify(self, before: DiskStatus) -> DiskStatus {
         let more = |mark: u64, passed: bool| if passed { mark + mark / 4 } else { mark };
         if self.free < more(self.full_mark(), before == DiskStatus::Full) {
@@ -90,7 +88,7 @@ pub struct DiskWatch {
 }
 
 impl DiskWatch {
-    /// Watches this folder. Nothing is known before the first check.
+    /// Watches `dir`. Free space is unknown until the first check.
     pub fn new(folder: &Path) -> Self {
         Self { folder: folder.to_owned(), seen: Mutex::new((DiskStatus::Fine, None)) }
     }
@@ -109,7 +107,7 @@ impl DiskWatch {
         self.seen.lock().1.map(|room| room.free)
     }
 
-    /// Checks the disk, and deletes or renews the reserve. May block as long as the disk does.
+    /// Checks the disk, and deletes or recreates the reserve file. May block on disk I/O.
     pub fn check(&self) -> DiskStatus {
         let Ok(room) = DiskSpace::measure(&self.folder) else {
             return self.state();
@@ -131,7 +129,7 @@ impl DiskWatch {
     }
 }
 
-/// Makes a file that takes up room without content.
+/// Creates a file and preallocates `bytes` for it.
 fn keep_back(path: &Path, bytes: u64) -> io::Result<()> {
     let made = write_only(path).and_then(|file| {
         let bytes = i64::try_from(bytes).unwrap_or(i64::MAX);
@@ -149,18 +147,17 @@ fn write_only(path: &Path) -> io::Result<File> {
     options.open(path)
 }
 
-/// Tests whether the disk of a data folder takes what a node writes when it starts. A folder
-/// that is missing or not readable is not the disk's fault: the part that opens it reports
-/// that.
+/// Tests whether the data directory's disk can take the writes of a node's startup. A missing or unreadable directory
+/// is not a disk error, and is reported by the code that opens it.
 pub fn check_writable(folder: &Path) -> Result<(), String> {
     let Ok(room) = DiskSpace::measure(folder) else {
         return Ok(());
     };
     let reserve = folder.join(RESERVE);
-    // Data that came from a larger disk brought a reserve that may leave no room on this one.
+    // A data directory copied from a larger disk has a reserve file that may fill this one.
     let is_too_large = std::fs::metadata(&reserve).is_ok_and(|file| file.len() > room.reserve());
     if is_too_large || room.free < room.start_mark() {
-        // Perhaps the reserve takes up the room that is missing. It is made again when there is room.
+        // Deleting the reserve may free enough space. It is recreated once there is space again.
         let _ = std::fs::remove_file(&reserve);
     }
     let room = DiskSpace::measure(folder).unwrap_or(room);
@@ -190,8 +187,7 @@ fn is_of_disk(error: &io::Error) -> bool {
     kind || error.raw_os_error() == Some(libc::EIO)
 }
 
-/// Waits until the disk takes writes. If the process ended instead, it would be restarted again
-/// and again, and report the error each time.
+/// Waits until the disk accepts writes. Exiting instead would cause a restart loop that reports the error each time.
 pub async fn wait_until_writable(folder: &Path) {
     let mut looked = 0;
     loop {
@@ -262,7 +258,7 @@ mod tests {
     fn reserve_of_a_larger_disk_is_given_up_at_the_start() {
         let folder = tempfile::tempdir().expect("a folder");
         let reserve = folder.path().join(RESERVE);
-        // No disk has a reserve of more than 64 MiB. These files take up no room.
+        // The reserve is at most 64 MiB on any disk. These files are sparse.
         for (mib, stays) in [(1, true), (65, false)] {
             let file = File::create(&reserve).expect("a writable folder");
             file.set_len(mib * MIB).expect("a file may have holes");

@@ -1,14 +1,14 @@
-//! Hosts that the exchange calls by itself: which addresses belong to the inside, and secrets for signing.
+//! Helpers for outbound requests: internal address detection and signing secrets.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
-/// The beginning of secrets that are written in base64, as programs make them.
+/// The prefix of generated secrets, which are base64-encoded.
 const MADE: &str = "whsec_";
 
-/// The bytes of a secret. `None` if it claims to be written in base64, but is not.
+/// Decodes a signing secret. `None` if it has the base64 prefix but is not valid base64.
 pub fn signing_key(secret: &str) -> Option<Vec<u8>> {
     match secret.strip_prefix(MADE) {
         Some(made) => STANDARD.decode(made).ok(),
@@ -16,8 +16,7 @@ pub fn signing_key(secret: &str) -> Option<Vec<u8>> {
     }
 }
 
-/// True for addresses of the machine itself, of its link and of private networks, and for those that are
-/// no host's.
+/// Whether the address is loopback, link-local, private, or not unicast.
 pub fn is_internal(address: IpAddr) -> bool {
     match address.to_canonical() {
         IpAddr::V4(one) => is_inside_v4(one),
@@ -32,13 +31,12 @@ pub fn is_internal(address: IpAddr) -> bool {
 fn is_inside_v4(one: Ipv4Addr) -> bool {
     let [first, second, ..] = one.octets();
     let is_host = !one.is_multicast() && !one.is_broadcast() && first != 0;
-    // RFC 1918, and RFC 6598 for the customers of a carrier.
+    // RFC 1918, and carrier-grade NAT (RFC 6598).
     let is_private = one.is_private() || (first == 100 && (64..128).contains(&second));
     one.is_loopback() || one.is_link_local() || is_private || !is_host
 }
 
-/// The IPv4 address to which a router passes on what is sent to this one: NAT64 (RFC 6052) and 6to4
-/// (RFC 3056).
+/// The IPv4 address embedded in a NAT64 (RFC 6052) or 6to4 (RFC 3056) address.
 fn translated(one: Ipv6Addr) -> Option<Ipv4Addr> {
     let of = |high: u16, low: u16| Ipv4Addr::from((u32::from(high) << 16) | u32::from(low));
     match one.segments() {

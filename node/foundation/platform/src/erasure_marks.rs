@@ -1,8 +1,8 @@
-//! Marks of erased people: keyed hashes of ids and numbers.
+//! Tombstones of erased data subjects: keyed hashes of their ids and numbers.
 //!
-//! By them a person is found again where the exchange could not look when somebody asked for the erasure: in an older
-//! backup, in files of a node that was down. The key is sealed like any secret. Without it nobody can tell whose marks
-//! these are, also not by trying all numbers.
+//! They identify a subject in data that was out of reach when the erasure was requested, such as an older backup or the
+//! files of a node that was down. The key is encrypted like any secret. Without it a tombstone cannot be linked to a
+//! person, even by enumerating all numbers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,10 +17,10 @@ use strowger_model::site::Site;
 
 use crate::secrets::Vault;
 
-/// A flag file in the data directory: the node has purged an erasure that PostgreSQL has yet to apply.
+/// A marker file in the data directory: the node has purged an erasure that PostgreSQL has yet to apply.
 pub const AWAITS_POSTGRES: &str = "erasure-awaits-postgres";
 
-/// The key of a tenant's marks.
+/// A tenant's tombstone hash key.
 #[derive(Clone)]
 pub struct TombstoneKey(pub [u8; 32]);
 
@@ -46,8 +46,8 @@ impl TombstoneKey {
         self.mark("email", &address.to_lowercase())
     }
 
-    /// The mark of a number (E.164) or e-mail address whose unlinked rows were erased, in one client or in all.
-    /// A customer still has the address, so logs and reports keep it.
+    /// The tombstone of a number (E.164) or e-mail address whose unlinked rows were erased, in one client or in all. A
+    /// customer still has the address, so logs and reports keep it.
     pub fn hash_unlinked(&self, address: &str, client: Option<&ClientName>) -> Tombstone {
         let client = client.map_or("", ClientName::as_str);
         self.mark("unlinked", &format!("{client}\0{}", address.to_lowercase()))
@@ -58,7 +58,7 @@ impl TombstoneKey {
     }
 }
 
-/// The people of some erasures, as far as their marks tell.
+/// The subjects of a set of erasures, identified by their tombstones.
 pub struct ErasedSubjects {
     tenants: Vec<Known>,
 }
@@ -70,7 +70,7 @@ struct Known {
 }
 
 impl ErasedSubjects {
-    /// The people of these erasures. Tenants without a site or a key are left out: nobody can know their people.
+    /// Skips tenants without a site or a key, because their subjects cannot be matched.
     pub fn from_erasures<'a>(
         erasures: impl Iterator<Item = &'a ErasureRow>,
         (rows, vault): (&dyn RowsRead, &Vault),
@@ -86,7 +86,7 @@ impl ErasedSubjects {
         Self { tenants: known.collect() }
     }
 
-    /// True for a number of one of them, as people write or dial it.
+    /// Whether `number`, in written or dialled form, belongs to an erased subject.
     pub fn has_number(&self, number: &str) -> bool {
         let digits = number.trim_start_matches('+');
         self.tenants.iter().any(|known| {
@@ -96,12 +96,12 @@ impl ErasedSubjects {
         })
     }
 
-    /// True for a text in which such a number is written.
+    /// Whether `text` contains an erased subject's number.
     pub fn appears_in(&self, text: &str) -> bool {
         redact_numbers(text, |number| self.has_number(number)).is_some()
     }
 
-    /// True for the id of a customer who is one of them.
+    /// Whether `id` is an erased customer's.
     pub fn has_customer(&self, id: &str) -> bool {
         let id = CustomerId::from(id);
         let mut tenants = self.tenants.iter();
@@ -110,7 +110,7 @@ impl ErasedSubjects {
 }
 
 impl ErasedSubjects {
-    /// A single person in China, for tests.
+    /// A single subject with a Chinese number, for tests.
     #[doc(hidden)]
     pub fn for_test(id: &str, number: &str) -> Self {
         let key = TombstoneKey([7; 32]);

@@ -1,4 +1,4 @@
-//! Errors of outside systems, classified by whose fault they are. Adapters classify; the job runner decides.
+//! Errors of external systems, classified by scope. Adapters classify; the job runner decides.
 
 use std::fmt;
 use std::time::Duration;
@@ -11,23 +11,23 @@ use crate::http_client::{Response, SendError};
 
 /// A longer `Retry-After` is more likely a mistake than a quota.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(86_400);
-/// Characters of a response body that are quoted.
+/// Length of the response body excerpt in an error message.
 const QUOTE_MAX: usize = 200;
-/// A word of this length that mixes letters and digits may be a key.
+/// A token of this length that mixes letters and digits may be a credential.
 const TOKEN_MIN: usize = 20;
 
-/// Whose fault an error is.
+/// What an error applies to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scope {
-    /// The item's, and a retry cannot help.
+    /// Specific to the item; a retry cannot help.
     Permanent,
-    /// The item's, for now.
+    /// Specific to the item; a retry may succeed.
     Temporary,
-    /// The provider's or account's: every item would fail.
+    /// Affects the provider or account, so every item would fail.
     Provider,
     /// The item was not accepted, and the error does not say why.
     Unclassified,
-    /// The same, but the error is temporary if it turns out to be the item's.
+    /// Like `Unclassified`, but temporary if it turns out to be specific to the item.
     UnclassifiedTemporary,
     /// The reply was lost, so the item may have been accepted.
     UnknownOutcome,
@@ -37,7 +37,7 @@ pub enum Scope {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
     pub scope: Scope,
-    /// The provider's words. They may contain personal data: see [`Self::redacted`].
+    /// The provider's message. It may contain personal data: see [`Self::redacted`].
     pub message: String,
     /// The delay that the provider asks for.
     pub retry_after: Option<Duration>,
@@ -123,7 +123,7 @@ impl fmt::Display for Failure {
     }
 }
 
-/// Masks e-mail addresses, phone numbers and whatever looks like a credential.
+/// Masks e-mail addresses, phone numbers and anything that resembles a credential.
 pub fn redact(text: &str) -> String {
     let is_separator = |letter: char| letter.is_whitespace() || "\"'<>(){},;:=&?".contains(letter);
     let (mut masked, mut is_secret) = (String::new(), false);

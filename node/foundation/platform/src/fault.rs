@@ -1,10 +1,9 @@
-//! Errors as an operator sees them: a stable code, what is wrong, where, and what to do next.
-//! Printed as `SW0123 what; why; what next`.
+//! Operator-facing errors: a stable code, a description, a location and a remedy. Printed as `SW0123 what; why; what
+//! next`.
 //!
-//! Every code has a page `docs/errors/SWnnnn.md`, and is never used again for another meaning.
-//! SW01xx: node file and start of the daemon. SW02xx: site files. SW04xx: cluster and joining
-//! (these messages come from the cluster crate with their code). SW05xx: the demonstration.
-//! SW06xx: the HTTP interface. SW07xx: campaigns, and people who want to be forgotten.
+//! Every code has a page `docs/errors/SWnnnn.md`, and is never reused. SW01xx: node file and daemon startup. SW02xx:
+//! site files. SW04xx: cluster and joining (the cluster crate supplies these messages with their code). SW05xx: the
+//! demo. SW06xx: the HTTP API. SW07xx: campaigns and data erasure.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -14,7 +13,7 @@ use strowger_api::{ErrorBody, Problem};
 
 use crate::config::NodeConfig;
 
-/// The codes of the daemon.
+/// The daemon's error codes.
 pub mod code {
     /// The node file cannot be read.
     pub const NODE_FILE_UNREADABLE: &str = "SW0101";
@@ -22,28 +21,28 @@ pub mod code {
     pub const NODE_FILE_SYNTAX: &str = "SW0102";
     /// Unknown section or key in the node file or environment.
     pub const NODE_FILE_UNKNOWN_KEY: &str = "SW0103";
-    /// A value of the node file is missing, of the wrong type or out of range.
+    /// A node file value is missing, of the wrong type or out of range.
     pub const NODE_FILE_VALUE: &str = "SW0104";
-    /// The data folder cannot be used.
+    /// The data directory is unusable.
     pub const DATA_FOLDER: &str = "SW0105";
     /// A port or address cannot be bound.
     pub const BIND: &str = "SW0107";
     /// The log file cannot be written.
     pub const LOG_FILE: &str = "SW0108";
-    /// A part of the daemon did not start.
+    /// A subsystem of the daemon did not start.
     pub const START: &str = "SW0109";
-    /// The daemon was used wrongly on the command line.
+    /// Invalid command line.
     pub const USAGE: &str = "SW0110";
-    /// An examination of a node's data found something wrong.
+    /// A data integrity check failed.
     pub const DATA_UNWELL: &str = "SW0111";
 
     /// A backup could not be taken.
     pub const BACKUP_FAILED: &str = "SW0112";
-    /// A backup is not whole.
+    /// A backup is incomplete or corrupt.
     pub const BACKUP_DAMAGED: &str = "SW0113";
     /// A backup was written by a newer version.
     pub const BACKUP_FORMAT: &str = "SW0114";
-    /// A backup is to be restored into a folder that is not empty.
+    /// The restore target directory is not empty.
     pub const RESTORE_TARGET: &str = "SW0115";
     /// The key for the secrets in a backup is missing or wrong.
     pub const BACKUP_KEY: &str = "SW0116";
@@ -63,14 +62,14 @@ pub mod code {
     pub const RESTORE_WINDOW: &str = "SW0472";
     /// The archive of a continuous backup cannot be reached.
     pub const BACKUP_ARCHIVE_UNREACHABLE: &str = "SW0473";
-    /// A recovery was not forced.
+    /// Recovery requires `--force`.
     pub const RECOVER_UNFORCED: &str = "SW0118";
 
-    /// The system lets the daemon open few files.
+    /// The open file limit is too low.
     pub const DESCRIPTORS: &str = "SW0320";
-    /// The site names a service address that harms, or that no node can have.
+    /// The site has a service address that is unsafe, or that no node can hold.
     pub const SITE_ADDRESS: &str = "SW0119";
-    /// A node cannot have a service address; another one has it.
+    /// A node cannot hold a service address, so another node holds it.
     pub const ADDRESS_BARRED: &str = "SW0120";
     /// A node has no BGP session for a routed service address.
     pub const BGP_DOWN: &str = "SW1233";
@@ -78,19 +77,19 @@ pub mod code {
     pub const ADDRESS_HOOK: &str = "SW1234";
     /// A node cannot check its BGP sessions.
     pub const BGP_UNKNOWN: &str = "SW1235";
-    /// Little room is left on the disk of a node.
+    /// A node is low on disk space.
     pub const DISK_LOW: &str = "SW0122";
-    /// The disk of a node is nearly full: it refuses new work.
+    /// A node's disk is nearly full, so it refuses new work.
     pub const DISK_FULL: &str = "SW0126";
-    /// A node waits with its start until its disk takes writes.
+    /// A node's startup is waiting for a writable disk.
     pub const DISK_WAIT: &str = "SW0124";
     /// The node's own address is a service address.
     pub const OWN_ADDRESS: &str = "SW0125";
-    /// A node does not write recordings.
+    /// A node has stopped writing recordings.
     pub const RECORDING_STOPPED: &str = "SW0641";
-    /// Recordings are on one node only.
+    /// Live recordings are not replicated.
     pub const RECORDING_SINGLE: &str = "SW0642";
-    /// Recordings that are kept have one copy only.
+    /// Stored recordings have only one replica.
     pub const RECORDINGS_UNCOPIED: &str = "SW0643";
     /// An upload did not reach the disks of a majority.
     pub const ATTACHMENT_NOT_STORED: &str = "SW1175";
@@ -98,15 +97,15 @@ pub mod code {
     pub const ATTACHMENTS_PENDING: &str = "SW1176";
     /// No node has an intact copy of an attachment.
     pub const ATTACHMENT_LOST: &str = "SW1177";
-    /// The newest backup is old, or the last attempt to take one failed.
+    /// There is no recent backup, or the last attempt failed.
     pub const BACKUP_LATE: &str = "SW0128";
     /// An input of `strowgerd rehearse` is invalid.
     pub const REHEARSAL_INPUT: &str = "SW0930";
-    /// Its report cannot be written.
+    /// The rehearsal report cannot be written.
     pub const REHEARSAL_REPORT: &str = "SW0931";
     /// `strowgerd migrate` failed.
     pub const MIGRATION: &str = "SW0129";
-    /// The certificate for HTTPS was not renewed.
+    /// A server certificate could not be loaded or renewed.
     pub const CERTIFICATE: &str = "SW0127";
     /// The cluster CA expires soon, or has expired.
     pub const CA_EXPIRY: &str = "SW1252";
@@ -126,7 +125,7 @@ pub mod code {
     pub const CHAT_PICTURE: &str = "SW1200";
     /// A supervised task has panicked.
     pub const TASK_CRASHED: &str = "SW0130";
-    /// The store failed because the disk refused: the process ends to be started again.
+    /// A disk error stopped the store; the process exits so that it is restarted.
     pub const DISK_FAILED: &str = "SW0443";
     /// A node is catching up with the leader.
     pub const CATCHING_UP: &str = "SW0460";
@@ -134,7 +133,7 @@ pub mod code {
     pub const UNAVAILABLE: &str = "SW0461";
     /// A row matches its checksum, but cannot be decoded.
     pub const UNDECODABLE: &str = "SW0462";
-    /// The scrub found a fault in the store of a node that stays in service.
+    /// The scrub found an error in the store of a node that stays in service.
     pub const SCRUB_STORE: &str = "SW0465";
     /// The scrub found damaged audio, and no intact replica.
     pub const SCRUB_RECORDINGS: &str = "SW0466";
@@ -143,28 +142,28 @@ pub mod code {
     pub const SITE_SYNTAX: &str = "SW0201";
     /// Unknown section or key in the site file.
     pub const SITE_UNKNOWN_KEY: &str = "SW0202";
-    /// A value of the site file is missing, of the wrong type or out of range.
+    /// A site file value is missing, of the wrong type or out of range.
     pub const SITE_VALUE: &str = "SW0203";
-    /// The same extension, number, agent, queue, trunk or route twice.
+    /// Duplicate extension, number, agent, queue, trunk or route.
     pub const SITE_DUPLICATE: &str = "SW0204";
-    /// A queue, extension or trunk that is named nowhere.
+    /// A reference to an undefined queue, extension or trunk.
     pub const SITE_REFERENCE: &str = "SW0205";
-    /// A range such as `1001-1020` that cannot be understood.
+    /// A malformed range; ranges are written like `1001-1020`.
     pub const SITE_RANGE: &str = "SW0206";
-    /// A sound file that cannot be played.
+    /// An unplayable audio file.
     pub const SITE_SOUND: &str = "SW0207";
-    /// A file named by the site is missing or too large.
+    /// A file referenced by the site is missing or too large.
     pub const SITE_ATTACHMENT: &str = "SW0208";
-    /// A line of a CSV file is wrong.
+    /// A CSV file has an invalid line.
     pub const SITE_CSV: &str = "SW0209";
-    /// A text cannot be spoken.
+    /// TTS rendering failed.
     pub const SPEECH: &str = "SW0230";
-    /// There was no time to speak all texts of a site. The next request goes on.
+    /// TTS rendering of the site's prompts ran out of time. The next request resumes it.
     pub const TEXTS_LEFT: &str = "SW0231";
-    /// A template for phones cannot be used.
+    /// A phone provisioning template is invalid.
     pub const PHONE_TEMPLATE: &str = "SW0220";
 
-    /// No token or a wrong one.
+    /// The token is missing or invalid.
     pub const UNAUTHORIZED: &str = "SW0601";
     /// A wrong user name, password or TOTP code.
     pub const LOGIN_FAILED: &str = "SW0750";
@@ -184,15 +183,15 @@ pub mod code {
     pub const SSO_UNLINKED: &str = "SW0757";
     /// The identity provider did not reauthenticate an invited user.
     pub const SSO_STALE_SESSION: &str = "SW1030";
-    /// The token is valid and does not permit this.
+    /// The token is valid but lacks the permission.
     pub const FORBIDDEN: &str = "SW0650";
-    /// The thing asked for does not exist.
+    /// The requested resource does not exist.
     pub const NOT_FOUND: &str = "SW0602";
     /// The request is malformed.
     pub const BAD_REQUEST: &str = "SW0603";
     /// A strict request has an unknown parameter or field.
     pub const UNKNOWN_INPUT: &str = "SW1282";
-    /// The exchange refused the command.
+    /// The PBX refused the command.
     pub const REFUSED: &str = "SW0604";
     /// An appointment slot cannot be booked.
     pub const SLOT_UNAVAILABLE: &str = "SW1293";
@@ -204,100 +203,100 @@ pub mod code {
     pub const OUTCOME_UNKNOWN: &str = "SW0606";
     /// The event cursor is too old.
     pub const RESYNC: &str = "SW0607";
-    /// Too many nodes lack a file that the site names.
+    /// A file referenced by the site is under-replicated.
     pub const BLOB_MAJORITY: &str = "SW0609";
     /// A node's clock is off.
     pub const CLOCK_OFFSET: &str = "SW0611";
     /// The date has jumped, and retention waits for its confirmation.
     pub const DATE_UNCONFIRMED: &str = "SW0450";
-    /// An invariant of the state is broken.
+    /// A state invariant is violated.
     pub const INVARIANT: &str = "SW0406";
-    /// Too many connections or readers at once.
+    /// Too many concurrent connections or readers.
     pub const BUSY: &str = "SW0610";
     /// An agent has missed too many offers and is paused.
     pub const AGENT_MISSED: &str = "SW0612";
     /// An agent's pause lasts longer than its reason allows.
     pub const PAUSE_OVERDUE: &str = "SW0613";
-    /// An agent holds a caller for too long.
+    /// An agent has kept a caller on hold for too long.
     pub const HOLD_LONG: &str = "SW0620";
-    /// A customer with priority waits longer than the queue aims at.
+    /// A VIP caller has waited longer than the queue's target.
     pub const VIP_WAITS: &str = "SW0621";
-    /// An agent calls for a supervisor.
+    /// An agent requests supervisor assistance.
     pub const AGENT_HELP: &str = "SW0670";
-    /// An agent has chosen no outcome for a talk that needs one.
+    /// An agent has not set an outcome for a call that requires one.
     pub const OUTCOME_MISSING: &str = "SW0671";
 
-    /// Cases should have been closed already.
+    /// Cases are past their due time.
     pub const CASES_OVERDUE: &str = "SW0690";
 
-    /// Phones nearby log in as extensions that the site does not have.
+    /// Phones on a local network try to register as unknown extensions.
     pub const ACCOUNT_UNKNOWN: &str = "SW0312";
-    /// Somebody else has ended the registration of a phone.
+    /// A phone's registration was removed from another address.
     pub const PHONE_PUSHED_OUT: &str = "SW0316";
-    /// An extension calls in an unusual way.
+    /// An extension shows a suspicious calling pattern.
     pub const UNUSUAL_USE: &str = "SW0304";
-    /// A limit of calls outside has refused or ended calls.
+    /// An outbound call limit has refused or ended calls.
     pub const LIMIT_REACHED: &str = "SW0680";
     /// An extension has called an emergency service.
     pub const EMERGENCY_CALL: &str = "SW0681";
-    /// No customer is to be called for a campaign now.
+    /// No campaign task is due.
     pub const NOBODY_DUE: &str = "SW0700";
-    /// An agent wants to call for a campaign while callers wait.
+    /// An agent requested a campaign call while inbound callers are waiting.
     pub const CALLERS_WAIT: &str = "SW0701";
-    /// Customers of a campaign are due, and nobody calls them.
+    /// A campaign has due tasks, but no agent is dialling them.
     pub const CAMPAIGN_IDLE: &str = "SW0702";
     /// Customers or DNC entries have phone numbers that cannot exist.
     pub const IMPOSSIBLE_NUMBERS: &str = "SW0703";
 
     /// A node is down.
     pub const NODE_DOWN: &str = "SW0614";
-    /// A node was admitted and has never started.
+    /// A node has joined but never started.
     pub const NODE_AWAITED: &str = "SW0633";
     /// A node is drained.
     pub const NODE_DRAINED: &str = "SW0615";
-    /// Every channel of a trunk is taken.
+    /// All channels of a trunk are in use.
     pub const TRUNK_FULL: &str = "SW0616";
-    /// Destinations of a trunk do not answer.
+    /// A trunk's destinations do not respond.
     pub const TRUNK_DOWN: &str = "SW0617";
-    /// A trunk cannot register at its carrier.
+    /// A trunk cannot register with its carrier.
     pub const TRUNK_UNREGISTERED: &str = "SW0631";
-    /// The host name of a carrier cannot be found.
+    /// A carrier's host name does not resolve.
     pub const NAME_UNKNOWN: &str = "SW0632";
-    /// A carrier refuses one call after the other.
+    /// A carrier rejects consecutive calls.
     pub const TRUNK_REFUSES: &str = "SW0634";
-    /// A service address of a node that is up does not answer.
+    /// A service address is unreachable although its node is up.
     pub const ADDRESS_SILENT: &str = "SW0654";
-    /// A machine has no route to a carrier that calls.
+    /// A host has no route back to a carrier that sends calls.
     pub const NO_ROUTE: &str = "SW0655";
-    /// Answers to calls over a trunk are not acknowledged.
+    /// Answered calls on a trunk receive no ACK.
     pub const TRUNK_UNACKNOWLEDGED: &str = "SW0653";
-    /// An address that no trunk names has too many calls at once.
+    /// Too many concurrent guest calls from one address.
     pub const CALLER_UNNAMED: &str = "SW0635";
-    /// Sound goes in one direction only.
+    /// One-way audio.
     pub const ONE_WAY: &str = "SW0636";
-    /// Talk after talk has no sound in either direction.
+    /// Consecutive calls have no audio in either direction.
     pub const NO_SOUND: &str = "SW0644";
     /// The media threads are near their CPU limit.
     pub const MEDIA_CPU: &str = "SW0725";
-    /// Many phones have lost their registration together.
+    /// Many phones have lost their registration at the same time.
     pub const PHONES_GONE: &str = "SW0645";
-    /// Phones are registered at a service address that no site has any more.
+    /// Phones are registered at a service address that is no longer in any site.
     pub const PHONES_STRANDED: &str = "SW0647";
-    /// Calls to direct-dial numbers come from an address of no trunk and give no account.
+    /// Calls to DIDs arrive without credentials from an address that matches no trunk.
     pub const CALLER_NO_ACCOUNT: &str = "SW0646";
-    /// The phones of a node, or the calls over a trunk, sound bad as a whole.
+    /// Poor audio quality across a node's phones or a trunk's calls.
     pub const SOUNDS_BAD: &str = "SW0637";
-    /// The far end of a trunk does not prove who it is.
+    /// A trunk's TLS certificate failed verification.
     pub const TRUNK_CERTIFICATE: &str = "SW0638";
-    /// The sound of a phone is encrypted with another key than agreed.
+    /// A phone's SRTP uses a different key than was negotiated.
     pub const WRONG_KEY: &str = "SW0639";
-    /// A phone refuses sound in the clear, and gets no other.
+    /// A phone requires SRTP, but is only offered plain RTP.
     pub const CLEAR_REFUSED: &str = "SW0640";
-    /// A host where flows look something up does not answer.
+    /// A lookup host used by flows does not respond.
     pub const LOOK_UP_DOWN: &str = "SW0660";
     /// A voice bot or listen-only stream has failed.
     pub const STREAM_FAILED: &str = "SW0960";
-    /// Messages in mailboxes cannot be sent by e-mail.
+    /// Voicemail cannot be sent by e-mail.
     pub const MAIL_REFUSED: &str = "SW0661";
     /// This node cannot run the fax modem or Ghostscript.
     pub const FAX_UNAVAILABLE: &str = "SW0840";
@@ -309,13 +308,13 @@ pub mod code {
     pub const TRANSCRIPTION: &str = "SW0790";
     /// An inbound fax was not stored.
     pub const FAX_LOST: &str = "SW0843";
-    /// Something is still to be done for a person who is to be erased.
+    /// An erasure is blocked by open work for its subject.
     pub const ERASURE_OPEN: &str = "SW0710";
-    /// A node still has data of somebody who was erased.
+    /// A node still has erased data on disk.
     pub const ERASURE_LATE: &str = "SW0711";
-    /// A table of customers cannot be copied.
+    /// A CRM sync failed.
     pub const COPY_FAILS: &str = "SW0662";
-    /// A report of the site cannot be written or sent.
+    /// A scheduled report cannot be written or sent.
     pub const REPORT_UNWRITTEN: &str = "SW0674";
     /// An SQL query is invalid or not permitted.
     pub const QUERY_INVALID: &str = "SW1155";
@@ -323,17 +322,17 @@ pub mod code {
     pub const QUERY_LIMIT: &str = "SW1156";
     /// The node cannot run an SQL query now.
     pub const QUERY_UNAVAILABLE: &str = "SW1157";
-    /// A company's own system does not take the calls that are written to it.
+    /// Write-back of calls to an external CRM is delayed.
     pub const CALLS_UNWRITTEN: &str = "SW0665";
     /// Case actions are waiting for a webhook or lookup.
     pub const CASE_ACTIONS_WAITING: &str = "SW1288";
-    /// Case actions would trigger each other for ever.
+    /// Case actions would trigger each other in an infinite loop.
     pub const CASE_ACTION_LOOP: &str = "SW1289";
     /// A site change edits a script version that a campaign pins.
     pub const SCRIPT_PINNED: &str = "SW1290";
-    /// Another program does not take the events that are sent to it.
+    /// A webhook endpoint does not accept events.
     pub const WEBHOOK_DOWN: &str = "SW0672";
-    /// Jobs wait for a target that has left the site.
+    /// Jobs are waiting for a target that was removed from the site.
     pub const JOBS_ORPHANED: &str = "SW1000";
     /// The connector of a channel account is failing.
     pub const CONNECTOR_DOWN: &str = "SW0810";
@@ -347,13 +346,13 @@ pub mod code {
     pub const MAIL_SKIPPED: &str = "SW1197";
     /// An AMI or CSTA port cannot be bound.
     pub const CTI_LISTEN: &str = "SW0940";
-    /// The archive of recordings is failing.
+    /// The recording archive is failing.
     pub const ARCHIVE: &str = "SW0648";
     /// A webhook or CRM has rejected messages.
     pub const DEAD_LETTERS: &str = "SW0666";
     /// Outbound work is held after a restore.
     pub const RESTORE_HOLD: &str = "SW0480";
-    /// A site change would give a name's data to its next holder.
+    /// A site change would pass a reused name's data to its new owner.
     pub const NAME_HAS_DATA: &str = "SW0490";
     /// The user is disabled.
     pub const USER_DISABLED: &str = "SW0491";
@@ -385,15 +384,15 @@ pub mod code {
     pub const OWNER_NOT_MAILED: &str = "SW0882";
     /// A message or attachment exceeds a size limit.
     pub const MESSAGE_LIMIT: &str = "SW0800";
-    /// Messages were set aside, or may not have been delivered.
+    /// Messages were quarantined, or may not have been delivered.
     pub const MESSAGE_PROBLEMS: &str = "SW0801";
     /// A removed channel account has open conversations or unsent messages.
     pub const ACCOUNT_REMOVED: &str = "SW0802";
-    /// Another machine uses a service address that a node holds.
+    /// Another host uses a service address that a node holds.
     pub const ADDRESS_USED_TWICE: &str = "SW0622";
-    /// A carrier sends calls to a number that the site lacks.
+    /// A carrier sends calls to an unknown DID.
     pub const NUMBER_LACKING: &str = "SW0623";
-    /// Callers of a queue come to an extension without a phone.
+    /// A queue's fallback extension has no registered phone.
     pub const QUEUE_UNREACHED: &str = "SW0624";
     /// No node holds a service address.
     pub const ADDRESS_UNHELD: &str = "SW0618";
@@ -401,16 +400,16 @@ pub mod code {
     pub const PREFERRED_ZONE: &str = "SW1239";
     /// Calls keep a service address from returning to its preferred zone.
     pub const FAILBACK_OVERDUE: &str = "SW1240";
-    /// Callers wait and no agent is free.
+    /// Callers are waiting and no agent is available.
     pub const QUEUE_STARVED: &str = "SW0619";
     /// A queue has reached a live threshold.
     pub const QUEUE_THRESHOLD: &str = "SW1223";
 
-    /// The demonstration folder cannot be used.
+    /// The demo directory is unusable.
     pub const DEMO_FOLDER: &str = "SW0501";
-    /// A node of the demonstration did not start.
+    /// A demo node did not start.
     pub const DEMO_NODE: &str = "SW0502";
-    /// The demonstration's site was refused.
+    /// The demo's site was refused.
     pub const DEMO_SITE: &str = "SW0503";
 }
 
@@ -420,7 +419,7 @@ pub enum Exit {
     Refused = 1,
     Usage = 2,
     NotFound = 3,
-    /// Unreachable, or not done in time.
+    /// Unreachable, or timed out.
     Unreachable = 4,
     InvalidFile = 5,
 }
@@ -429,24 +428,23 @@ pub enum Exit {
 pub struct OperatorError {
     /// Stable code, see [`code`].
     pub code: Cow<'static, str>,
-    /// The fault and its reason.
+    /// The error and its cause.
     pub what: String,
-    /// File and line, key, field.
+    /// The file and line, key or field.
     pub place: Option<String>,
-    /// The next step for the operator.
+    /// The suggested remedy.
     pub next: String,
     pub exit: Exit,
 }
 
 impl OperatorError {
-    /// A fault without a place; the exit code follows from the code.
+    /// Creates an error without a location. The exit code is derived from `code`.
     pub fn new(code: &'static str, what: impl Into<String>, next: impl Into<String>) -> Self {
         let exit = exit_of(code);
         Self { code: code.into(), what: what.into(), place: None, next: next.into(), exit }
     }
 
-    /// A fault from an error of another crate: `SW0123: what` keeps its own code, anything else
-    /// gets `code`.
+    /// Wraps an error from another crate: `SW0123: what` keeps its own code, anything else gets `code`.
     pub fn from_error(code: &'static str, error: &dyn fmt::Display, next: impl Into<String>) -> Self {
         let message = error.to_string();
         let own = message.split_once(": ").filter(|(code, _)| {
@@ -470,7 +468,7 @@ impl OperatorError {
         self
     }
 
-    /// The same with the folders of this node in the commands. Remedies name those of the package's service.
+    /// Substitutes this node's paths into the remedy's commands, which assume the packaged service.
     #[must_use]
     pub fn with_node_paths(mut self, file: &Path, data: &Path) -> Self {
         if [file, data] == [NodeConfig::OF_SERVICE, NodeConfig::SERVICE_DATA].map(Path::new) {
@@ -488,7 +486,7 @@ impl OperatorError {
         self
     }
 
-    /// As an object of the HTTP interface.
+    /// Converts to the API's error object.
     pub fn to_problem(&self) -> Problem {
         Problem {
             code: self.code.clone().into_owned(),
@@ -503,7 +501,7 @@ impl OperatorError {
     }
 }
 
-/// A path as a shell takes it from anywhere.
+/// The absolute path, quoted for a shell if necessary.
 fn in_shell(path: &Path) -> String {
     let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     let path = path.display().to_string();
@@ -514,7 +512,7 @@ fn in_shell(path: &Path) -> String {
     format!("'{}'", path.replace('\'', r"'\''"))
 }
 
-/// The remedy for faults of the cluster whose message does not name one.
+/// The remedy for cluster errors whose message has none.
 pub fn remedy(code: &str) -> Option<&'static str> {
     match code {
         "SW0401" | "SW0403" | "SW0407" | "SW0422" | "SW0426" => {
@@ -566,7 +564,7 @@ fn exit_of(code: &str) -> Exit {
         code::USAGE => Exit::Usage,
         code::NOT_FOUND => Exit::NotFound,
         code::NO_QUORUM | code::OUTCOME_UNKNOWN | code::DEMO_NODE => Exit::Unreachable,
-        // This may pass: a supervisor starts the node again.
+        // May be transient: a supervisor restarts the node.
         code::DISK_FAILED => Exit::Unreachable,
         // Joining failed because no node answered, or no majority was reached.
         "SW0436" | "SW0437" => Exit::Unreachable,

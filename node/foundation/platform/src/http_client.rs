@@ -26,7 +26,7 @@ use crate::limits;
 /// The error text of a timeout.
 pub const LATE: &str = "timed out";
 
-/// One for each simultaneous request of a webhook.
+/// One per concurrent webhook request.
 const IDLE_CONNECTIONS: usize = 128;
 
 /// A response whose body is still to be read.
@@ -73,7 +73,7 @@ impl Client {
     /// Sends a GET, or a POST if there is a JSON body. After a 401, an OAuth token is renewed once.
     ///
     /// # Errors
-    /// The reason, without URL or secrets. An HTTP error status is no error.
+    /// The reason, without URL or secrets. An HTTP error status is returned as `Ok`.
     pub fn send(
         &self,
         url: &str,
@@ -145,7 +145,7 @@ impl Client {
     }
 }
 
-/// A request without a response.
+/// A request that got no response.
 #[derive(Debug)]
 pub struct SendError {
     /// The reason, without URL or secrets.
@@ -268,7 +268,7 @@ pub fn parse_json(body: &[u8]) -> Result<serde_json::Value, String> {
     serde_json::from_slice(body).map_err(|why| format!("invalid JSON response: {why}"))
 }
 
-/// An error in words that name neither address nor key.
+/// Describes an error without revealing the URL or secrets.
 pub fn describe_error(why: &ureq::Error) -> String {
     match why {
         ureq::Error::Timeout(_) => LATE.to_owned(),

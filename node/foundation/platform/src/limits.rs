@@ -1,172 +1,167 @@
-//! Limits that several crates of the daemon share, each with its reason. The others are in the crate that enforces them.
+//! Limits shared by several of the daemon's crates, each with its rationale. Other limits are in the crate that
+//! enforces them.
 
 use std::time::Duration;
-/// Reports that a site may want; more are refused. The leader writes them one after the other.
+/// Maximum scheduled reports per site. The leader generates them sequentially.
 pub const REPORTS_MAX: usize = 100;
 
-/// How long a receiver may take to answer. After that the event is sent again.
+/// Timeout for a webhook response, after which the event is retried.
 pub const WEBHOOK_ANSWER: Duration = Duration::from_secs(15);
 
-/// How often the state is told how far the sending of events has come: those since then are sent twice
-/// when the node dies.
+/// How often the webhook delivery cursor is committed. Events sent since the last checkpoint are redelivered if the
+/// node fails.
 pub const WEBHOOK_NOTE: Duration = Duration::from_secs(1);
 
-/// The same while no event is wanted.
+/// The checkpoint interval while no event matches the subscription.
 pub const WEBHOOK_NOTE_IDLE: Duration = Duration::from_secs(60);
 
-/// Letters of a text that is spoken: two minutes of speech. A longer text of a site is refused; the end of
-/// a longer value is left out.
+/// Maximum characters of a TTS text: two minutes of speech. A longer site prompt is refused; a longer runtime value is
+/// truncated.
 pub const TEXT_LETTERS_MAX: usize = 2_000;
 
-/// How long a caller waits for a value that is spoken during the call; then a recorded sentence stands for
-/// it.
+/// Timeout for synthesising a value during a call, after which a recorded prompt plays instead.
 pub const VALUE_SPOKEN: Duration = Duration::from_secs(2);
 
-/// Customers worked out between two rests.
+/// Customers segmented per batch.
 pub const SORT_PAGE: usize = 200;
 
-/// Formulas that are tried at once; more have to wait, so that calls keep the other processors.
+/// Concurrent formula previews. More are queued, which leaves the other CPUs to calls.
 pub const TRIES_MAX: usize = 1;
 
-/// Customers in one answer who are shown with the reason.
+/// Maximum matching customers that a preview lists with an explanation.
 pub const PICKED_MAX: usize = 100;
 
-/// The same unless the request says how many.
+/// Matching customers that a preview lists by default.
 pub const PICKED: usize = 20;
 
-/// Bytes of a node file; larger ones are refused unread.
+/// Maximum size of a node file; a larger one is refused without being read.
 pub const NODE_FILE_BYTES_MAX: u64 = 1 << 20;
 
-/// Name servers that a node file may name; more are refused. They are asked one after the other.
+/// Maximum DNS servers in a node file. They are queried sequentially.
 pub const NAME_SERVERS_MAX: usize = 8;
 
-/// Size of the log file in MB at which it is rotated, unless the node file says otherwise. With
-/// the old files that is 100 MB, which is days for an ordinary exchange.
+/// Default log rotation size in MB. With the rotated files that totals 100 MB, which covers days on a typical PBX.
 pub const LOG_MB: u64 = 20;
 
-/// Largest size the node file may say, MB.
+/// Maximum configurable log rotation size in MB.
 pub const LOG_MB_MAX: u64 = 10_000;
 
-/// Old log files kept, unless the node file says otherwise.
+/// Default number of rotated log files.
 pub const LOGS_KEPT: u32 = 4;
 
-/// Most old log files the node file may ask for.
+/// Maximum configurable number of rotated log files.
 pub const LOGS_KEPT_MAX: u64 = 100;
 
-/// Longest wait for one address of a mail server; then its next one is tried.
+/// Connect timeout per address of a mail server, after which the next address is tried.
 pub const MAIL_REACHED: Duration = Duration::from_secs(20);
 
-/// How long a mail server that has taken a message may take to say goodbye.
+/// Timeout for the reply to QUIT after the server has accepted a message.
 pub const MAIL_GOODBYE: Duration = Duration::from_secs(1);
 
-/// How long `strowger look-up test` waits for the answer: as long as a flow may at most.
+/// Timeout of `strowger lookup test`, equal to the longest lookup timeout that a flow may set.
 pub const LOOK_UP_TEST: Duration = Duration::from_secs(5);
 
-/// Files a site may name; more are refused.
+/// Maximum files referenced by a site.
 pub const SITE_ATTACHMENTS_MAX: usize = 256;
 
-/// Connections of phones that fetch their settings, at once; further ones wait.
+/// Concurrent phone provisioning connections; further ones wait.
 pub const PHONE_FILE_CONNECTIONS: usize = 64;
 
-/// Lifetime of registrations of phones that set themselves up, s: they are told it, and get no
-/// longer one. A phone whose server is silent notices it within this time, if it has not called
-/// before; one that was removed stops ringing.
+/// Registration expiry of provisioned phones in seconds, both configured on the phone and enforced as the maximum.
+/// Within this time an idle phone detects an unresponsive server, and a removed phone stops ringing.
 pub const PHONE_EXPIRES_S: u32 = 600;
 
-/// Bytes of one file a site names: 12 minutes of CD-quality WAV. Larger ones are refused.
+/// Maximum size of a file referenced by a site: 12 minutes of CD-quality WAV.
 pub const SITE_ATTACHMENT_BYTES_MAX: usize = 128 << 20;
 
-/// How long a text of a site may take to be spoken; then the site is refused.
+/// Timeout for rendering one TTS prompt of a site, after which the site is refused.
 pub const TEXT_SPOKEN: Duration = Duration::from_secs(10);
 
-/// How long the texts of a site are spoken in one request: half of its time. The next request goes on.
+/// Time budget for rendering a site's TTS prompts in one request: half the request timeout. The next request resumes.
 pub const SITE_SPOKEN: Duration = Duration::from_secs(15);
 
-/// Extensions of one site; more are refused.
+/// Maximum extensions per site.
 pub const EXTENSIONS_MAX: usize = 100_000;
 
-/// Entries of a list that is tried in order (destinations of a trunk, trunks of a route): as
-/// many as one call tries.
+/// Maximum entries in a failover list (a trunk's destinations, a route's trunks): as many as one call attempts.
 pub const CHOICES_MAX: usize = strowger_model::limits::TRUNK_ATTEMPTS;
 
-/// Letters of a name, number or password in a site file.
+/// Maximum characters of a name, number or password in a site file.
 pub const NAME_LETTERS_MAX: usize = 64;
 
-/// Letters of a generated password: 20 of 32 possible letters each, 100 bits.
+/// Length of a generated password: 20 characters from an alphabet of 32, or 100 bits.
 pub const PASSWORD_LETTERS: usize = 20;
 
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// … this many times. Then the connection is broken.
+/// Unanswered TCP keep-alive probes before an HTTP connection is dropped.
 pub const PROBES: u32 = 3;
 
-/// A client that has not acknowledged data for this long is cut off. Linux ends keep-alive by
-/// this time instead of by the number of probes, so it is as long as all probes together.
+/// Disconnects a client that has not acknowledged data for this long. On Linux this also overrides the keep-alive probe
+/// count, so it equals the duration of all probes.
 pub const UNTAKEN_MAX: Duration = Duration::from_secs(60);
 
 pub const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Connections to the HTTP interface at once; further ones are closed at once.
+/// Maximum concurrent HTTP API connections; further ones are closed immediately.
 pub const CONNECTIONS_MAX: usize = 1_024;
 
-/// Further connections reserved for clients on the node's own machine, so that its health
-/// checks are answered when strangers occupy all others.
+/// Extra connections reserved for local clients, so that health checks succeed when remote clients exhaust the others.
 pub const CONNECTIONS_KEPT: usize = 16;
 
-/// The log says that the interface is full, but not more often than this.
+/// Minimum interval between log messages about an exhausted capacity limit.
 pub const FULL_NOTE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Letters of an access token's secret: 32 possible letters each, 260 bits.
+/// Length of an access token's secret, from an alphabet of 32 characters: 260 bits.
 pub const TOKEN_LETTERS: usize = 52;
 
 pub const EVENTS_PER_READ: usize = 256;
 
-/// Records in one answer of a list that is read in pages.
+/// Maximum page size of a paginated list.
 pub const PAGE_MAX: usize = 1_000;
 
-/// Records in one answer when the reader names no limit.
+/// Page size when the request sets no limit.
 pub const PAGE_DEFAULT: usize = 100;
 
-/// A change over HTTP is answered with `SW0605` if no majority was reached for this long:
-/// within a second, and longer than an election takes on an idle machine.
+/// An API write fails with `SW0605` after this long without a quorum: under a second, but longer than an election on an
+/// idle machine.
 pub const MAJORITY_WAIT: Duration = Duration::from_millis(900);
 
-/// Longest wait for the commit of a change asked for over HTTP.
+/// Commit timeout for an API write.
 pub const COMMIT_DEADLINE: Duration = Duration::from_secs(5);
 
-/// Bytes of a blob sent between nodes in one piece.
+/// Chunk size of blob transfers between nodes.
 pub const BLOB_PIECE_BYTES: usize = 256 << 10;
 
 pub const BLOB_PIECE_DEADLINE: Duration = Duration::from_secs(5);
 
-/// How often a node looks for blobs that it lacks.
+/// How often a node checks for missing blobs.
 pub const BLOB_REPAIR_INTERVAL: Duration = Duration::from_secs(2);
 
-/// How long after the end of a call its sound is compared and copied again. By then the last passages are
-/// written, and a node that was cut off has noticed that another one has the call.
+/// Delay after a call ends before its recording replicas are compared and repaired. By then the last chunks are
+/// written, and a partitioned node has noticed that another node owns the call.
 pub const RECORDING_SETTLED_MS: u64 = 5_000;
 
-/// A recording counts as one without a second copy this long after its end, ms: by then each node has noted
-/// the copy that it has, also among a million recordings.
+/// A recording counts as under-replicated only this long after its end. By then every node has registered its replica,
+/// even with a million recordings.
 pub const RECORDING_SINGLE_MS: u64 = 3_600_000;
 
-/// How often the service manager is told whether the node serves. It is told only of changes.
+/// How often the node's status is polled for the service manager, which is notified only of changes.
 pub const STATUS_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Validity of the certificate for HTTPS from its making: a year, since some clients refuse those
-/// that last much longer.
+/// Validity of a server certificate: one year, since some clients reject much longer lifetimes.
 pub const CERTIFICATE_VALID_MS: u64 = 365 * 86_400_000;
 
-/// After this time it is replaced. If that fails, eleven months are left to find out why.
+/// Age at which a certificate is renewed. That leaves eleven months to fix a failed renewal.
 pub const CERTIFICATE_RENEWAL_MS: u64 = 30 * 86_400_000;
 
-/// It is valid for so long before its making, for clients whose clock is behind.
+/// How far a certificate is backdated, for clients whose clock is slow.
 pub const CERTIFICATE_BEFORE_MS: u64 = 2 * 86_400_000;
 
-/// How often the node looks whether it has to be replaced. A clock may be set at any time.
+/// How often a node checks whether renewal is due. The clock may be stepped at any time.
 pub const CERTIFICATE_LOOK: Duration = Duration::from_secs(5);
 
-/// An operator is told so long before the end of a certificate that nobody has replaced.
+/// An alarm is raised this long before an unrenewed certificate expires.
 pub const CERTIFICATE_ENDS_MS: u64 = 14 * 86_400_000;
 
 pub const CERTIFICATE_BYTES_MAX: u64 = 256 * 1_024;
@@ -189,89 +184,84 @@ pub const TOKEN_RESPONSE_BYTES: u64 = 64 * 1_024;
 /// Lifetime of temporary TURN credentials, which must outlast any call that starts with them.
 pub const TURN_CREDENTIAL_S: u64 = 86_400;
 
-/// Longest time for an orderly shutdown. Then the daemon ends anyway.
+/// Timeout for a graceful shutdown, after which the daemon exits anyway.
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Longest wait for the entry that made a leg which a phone names. Nodes are some milliseconds apart.
+/// How long to wait for the log entry that created a leg referenced by a phone. Nodes lag each other by milliseconds.
 pub const CATCH_UP: Duration = Duration::from_millis(500);
 
-/// Bytes of a number or user name that is copied from a message into rows and records. A longer
-/// dialled number is answered 414, a longer caller's number 400. Names in a site have at most
-/// 64 letters.
+/// Maximum size of a number or user name copied from a SIP message into rows and records. A longer dialled number is
+/// rejected with 414, a longer caller number with 400. Names in a site have at most 64 characters.
 pub const USER_BYTES_MAX: usize = 128;
 
-/// See `STRANGER_CALLS_BURST`.
+/// Refill interval of the per-source rate limit for guest calls.
 pub const STRANGER_CALL_EVERY: Duration = Duration::from_secs(2);
 
-/// The same for all strangers of a node together: at most 260 MB a day.
+/// Burst of guest calls from all sources on a node. Their records take at most 260 MB a day.
 pub const STRANGERS_CALLS_BURST: u32 = 200;
 
-/// See `EXTENSION_CALLS_BURST`.
+/// Refill interval of the per-extension call rate limit.
 pub const EXTENSION_CALL_EVERY: Duration = Duration::from_millis(500);
 
-/// The same for registrations; a further one gets 503. Ten phones of an extension register within a
-/// second after a power cut, and then each some times a minute at most.
+/// Burst of REGISTERs per extension; further ones get 503. An extension's ten phones register within a second after a
+/// power cut, and then at most a few times a minute each.
 pub const EXTENSION_REGISTERS_BURST: u32 = 30;
-/// See [`EXTENSION_REGISTERS_BURST`].
+/// Refill interval for [`EXTENSION_REGISTERS_BURST`].
 pub const EXTENSION_REGISTER_EVERY: Duration = Duration::from_millis(500);
 
-/// The same for subscriptions: a phone that starts has one for each of its lamps, 120 at most.
+/// Burst of SUBSCRIBEs per extension. A booting phone sends one per BLF key, up to 120.
 pub const EXTENSION_SUBSCRIBES_BURST: u32 = 400;
 
-/// Calls of one fixed device that wait for an answer or for its ACK, at one node; a further one gets
-/// 503. No ACK ever follows an INVITE with a forged source.
+/// Calls per fixed device and node that are awaiting an answer or its ACK; further ones get 503. An INVITE with a
+/// spoofed source is never followed by an ACK.
 pub const UNCONFIRMED_PER_DEVICE: usize = 3;
 
-/// The same for all fixed devices at one host, such as a gateway with many lines.
+/// The same limit across all fixed devices on one host, such as a multi-line gateway.
 pub const UNCONFIRMED_PER_HOST: usize = 12;
 
-/// Wrong passwords from one source for one account. After that, further answers are not checked
-/// for a while.
+/// Failed logins per source and account, after which further attempts are temporarily not verified.
 pub const GUESSES_PER_ACCOUNT: u32 = 5;
 
-/// The same once a source or an account has had `GUESSES_NOISY` wrong passwords. A phone that
-/// knows its password needs only one attempt.
+/// The stricter limit once a source or account has had many failed logins. A phone with the correct password needs only
+/// one attempt.
 pub const GUESSES_WHEN_NOISY: u32 = 1;
 
-/// Earlier passwords of an extension with which a wrong one is compared. A phone that has one of them guesses nothing.
+/// Previous passwords per extension that a failed login is checked against. A phone with a stale password is not
+/// guessing.
 pub const FORMER_PASSWORDS: usize = 16;
 
-/// Sources, accounts and pairs of them whose wrong passwords are counted, each. If there is no
-/// room, idle ones are dropped; if none is idle, all are: reaching that costs an attacker more
-/// attempts than it gains.
+/// Capacity of each failed-login table: by source, by account and by both. When one is full, idle entries are evicted,
+/// or all if none is idle. Forcing that costs an attacker more attempts than it gains.
 pub const GUESSERS_MAX: usize = 65_536;
 
-/// A backup is aborted if its reader or sender does nothing for this long.
+/// A backup is aborted if its reader or sender stalls for this long.
 pub const BACKUP_STALL_MAX: Duration = Duration::from_secs(60);
 
-/// How long an alarm must be gone before it counts as over, so that one that comes and goes has
-/// only one line in the log.
+/// How long an alarm must stay inactive before it counts as cleared, so that a flapping alarm is logged only once.
 pub const ALARM_GONE: Duration = Duration::from_secs(10);
 
-/// One-way messages of other nodes that wait to be taken in; further ones are dropped, like
-/// datagrams.
+/// Queue capacity for one-way messages from other nodes; further ones are dropped, like datagrams.
 pub const MESSAGES_WAITING: usize = 4_096;
 
-/// Fields of customers, or of a kind of record, in a site; more are refused. A customer or record can have no more.
+/// Maximum fields that a site defines for customers, or per record kind. A customer or record cannot hold more.
 pub const FIELDS_MAX: usize = strowger_model::limits::CUSTOMER_FIELDS;
 
-/// Rows in one command of an import. A call that arrives just then waits until they are
-/// applied.
+/// Rows per import command. A call that arrives meanwhile waits until they are applied.
 pub const IMPORT_COMMAND_ROWS: usize = 200;
 
-/// The same while there are no calls.
+/// Rows per import command while there are no calls.
 pub const IMPORT_QUIET_ROWS: usize = 400;
 
-/// While there are calls, an import pauses after each command for this part of the time that its commit took …
+/// While there are calls, an import pauses after each command for its commit time divided by this.
 pub const IMPORT_REST_SHARE: u32 = 2;
 
-/// … but not longer than this.
+/// The maximum pause between import commands.
 pub const IMPORT_REST_MAX: Duration = Duration::from_millis(200);
 
 pub const IMPORT_COMMIT_DEADLINE: Duration = Duration::from_secs(10);
 
-/// Cases that an agent's screen shows of a customer, and of those for which the agent works.
+/// Cases per list on the agent desktop: the customer's, and the agent's own.
 pub const DESK_CASES: usize = 10;
 
-/// Leads that an agent's screen shows among those with which the agent is to go on.
+/// Leads due for follow-up that the agent desktop shows.
 pub const DESK_LEADS: usize = 10;

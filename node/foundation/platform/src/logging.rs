@@ -1,7 +1,6 @@
-//! The log: JSON lines in the file that the node file names, and on standard error when the
-//! daemon is run by hand. The file has a maximum size and is opened again at SIGHUP. A panic is
-//! an error-level event whose `event` is `panic`. Of telephone numbers only the last digits are written, unless
-//! the node file says otherwise.
+//! Logging: JSON lines in the configured file, and on standard error when the daemon runs interactively. The file is
+//! rotated by size and reopened on SIGHUP. A panic is an error-level event whose `event` is `panic`. Phone numbers are
+//! masked to their last digits unless the node file says otherwise.
 
 use std::backtrace::Backtrace;
 use std::fs::{File, OpenOptions};
@@ -21,7 +20,7 @@ use crate::config::{LogConfig, LogLevel};
 use crate::fault::{OperatorError, code};
 use crate::masking::Mask;
 
-/// Opens the log and takes over panics. Call it once.
+/// Opens the log and installs the panic hook. Call it once.
 ///
 /// # Errors
 /// `SW0108` when the file cannot be opened.
@@ -34,7 +33,7 @@ pub fn start(log: &LogConfig) -> Result<(), OperatorError> {
     });
     let file = file.transpose()?;
     if let Some(file) = &file {
-        // Tests in one process call this several times: the first log stays.
+        // Tests call this repeatedly in one process; the first log wins.
         let _ = CURRENT.set(file.clone());
     }
     let by_hand = std::io::stderr().is_terminal() || file.is_none();
@@ -58,25 +57,25 @@ pub fn start(log: &LogConfig) -> Result<(), OperatorError> {
         LogLevel::Trace => LevelFilter::TRACE,
     };
     let subscriber = tracing_subscriber::registry().with(targets(level)).with(to_file).with(to_stderr);
-    // Tests in one process call this several times: the first log stays.
+    // Tests call this repeatedly in one process; the first subscriber wins.
     if subscriber.try_init().is_ok() {
         log_panics();
     }
     Ok(())
 }
 
-/// The parts of the program that are logged at this level.
+/// The per-target filter for `level`.
 fn targets(level: LevelFilter) -> Targets {
-    // Libraries warn of things that our crates handle, such as a dead peer. So their errors are
-    // logged, and everything at debug and trace.
+    // Dependencies warn about conditions that our crates handle, such as a dead peer, so only their errors are logged,
+    // except at debug and trace.
     let others = if level > LevelFilter::INFO { level } else { LevelFilter::ERROR };
     Targets::new()
         .with_default(others)
-        // At trace it writes down whole requests, with tokens and the secret digits of callers.
+        // At trace level it logs entire requests, including tokens and secure DTMF digits.
         .with_target("ureq_proto", others.min(LevelFilter::DEBUG))
-        // It logs an error for each request that an orderly shutdown interrupts. A real failure of Raft is SW0402.
+        // It logs an error for each request that a graceful shutdown interrupts. A real Raft failure is SW0402.
         .with_target("openraft::raft::raft_inner", LevelFilter::OFF)
-        // The names of all our crates begin like this.
+        // The prefix of all our crate names.
         .with_target("strowger", level)
 }
 
@@ -91,7 +90,7 @@ fn log_panics() {
     }));
 }
 
-/// Writes lines of JSON without what they are not to show.
+/// Masks phone numbers in JSON lines.
 struct Discreet<W> {
     inner: W,
     mask: Mask,
@@ -99,7 +98,7 @@ struct Discreet<W> {
 
 impl<W> Discreet<W> {
     fn new(inner: W, shows: PrivacyLevel) -> Self {
-        // The log is older than the site, so numbers of the house are cut as well.
+        // Logging starts before the site is loaded, so internal numbers are masked too.
         let mask = Mask::new(shows, None);
         Self { inner, mask }
     }
@@ -107,7 +106,7 @@ impl<W> Discreet<W> {
 
 impl<W: Write> Write for Discreet<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        // A line comes in one piece, and goes on in one: two threads may write at once.
+        // Each line arrives in one write and is forwarded in one, because threads may write concurrently.
         if self.mask.shows_numbers() {
             self.inner.write_all(bytes)?;
         } else {
@@ -130,8 +129,8 @@ impl<'a, M: MakeWriter<'a>> MakeWriter<'a> for Discreet<M> {
     }
 }
 
-/// The log file: one writer at a time, each line in one write. When the file has its maximum
-/// size, it becomes the first of the old files, and the last of those is deleted.
+/// The log file: one writer at a time, and one write per line. At its maximum size it is rotated, and the oldest
+/// rotated file is deleted.
 #[derive(Clone)]
 struct LogFile(Arc<Mutex<Open>>);
 
@@ -143,11 +142,10 @@ struct Open {
     keep: u32,
 }
 
-/// The log of this process, for [`reopen`].
+/// This process's log file, for [`reopen`].
 static CURRENT: OnceLock<LogFile> = OnceLock::new();
 
-/// Opens the log file again after another program has moved it away. If that fails, the old
-/// file is used further.
+/// Reopens the log file after external rotation. On failure, the old file stays in use.
 pub fn reopen() {
     if let Some(log) = CURRENT.get() {
         let done = log.lock().reopen();
@@ -158,8 +156,8 @@ pub fn reopen() {
     }
 }
 
-/// Takes telephone numbers out of what was logged so far. `is_meant` says which ones. The rest of each line stays.
-/// Older files may have whole numbers although this process writes none.
+/// Redacts the phone numbers that match `predicate` from the existing log files, leaving the rest of each line. Older
+/// files may contain full numbers even if this process masks them.
 pub fn redact_log_numbers(is_meant: impl Fn(&str) -> bool) -> io::Result<()> {
     let Some(log) = CURRENT.get() else {
         return Ok(());
@@ -167,10 +165,10 @@ pub fn redact_log_numbers(is_meant: impl Fn(&str) -> bool) -> io::Result<()> {
     log.files().iter().try_for_each(|file| {
         let mut read = BufReader::new(file);
         let (mut line, mut at) = (Vec::new(), 0);
-        // The last line may not be complete yet. There will be another look at it.
+        // The last line may be incomplete; a later pass covers it.
         while read.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
             if let Some(changed) = without(&line, &is_meant) {
-                // Others may write behind it, or give the file another name.
+                // Overwrite in place, because the file may be appended to or renamed concurrently.
                 file.write_all_at(&changed, at)?;
             }
             at += u64::try_from(line.len()).unwrap_or(u64::MAX);
@@ -180,13 +178,13 @@ pub fn redact_log_numbers(is_meant: impl Fn(&str) -> bool) -> io::Result<()> {
     })
 }
 
-/// A line of the log without these numbers, and as long as before. `None` if it has none of them.
+/// Redacts the matching numbers from a log line, preserving its length. `None` if none match.
 fn without(line: &[u8], is_meant: impl Fn(&str) -> bool) -> Option<Vec<u8>> {
     let text = std::str::from_utf8(line).ok()?.trim_end();
     let mut changed = redact_numbers(text, is_meant)?;
     let length = line.len() - 1;
     if changed.len() > length {
-        // The number was shorter than these words.
+        // The number was shorter than the placeholder.
         changed = changed.replace(TAKEN_OUT, "-");
     }
     let mut changed = changed.into_bytes();
@@ -200,7 +198,7 @@ fn open(path: &Path) -> io::Result<File> {
         std::fs::create_dir_all(folder)?;
     }
     let mut options = OpenOptions::new();
-    // The log names people and numbers: only the owner and the group may read it.
+    // The log contains personal data, so only the owner and group may read it.
     options.create(true).append(true).mode(0o640).open(path)
 }
 
@@ -212,7 +210,7 @@ impl Open {
         Ok(())
     }
 
-    /// The name of an old file; 0 is the log itself.
+    /// The path of a rotated file; 0 is the current log.
     fn name(&self, age: u32) -> PathBuf {
         if age == 0 {
             return self.path.clone();
@@ -268,7 +266,7 @@ impl Write for LogFile {
         let mut log = self.lock();
         let length = u64::try_from(bytes.len()).unwrap_or(u64::MAX);
         if log.bytes > 0 && log.bytes.saturating_add(length) > log.bytes_max {
-            // If the file cannot be moved, start counting again, so that not every line tries.
+            // Reset the count even if rotation fails, so that it is not retried on every line.
             log.bytes = 0;
             let _ = log.rotate();
         }

@@ -1,4 +1,4 @@
-//! Mail servers and addresses, as node files and sites name them.
+//! Parses the mail server URLs and e-mail addresses in node files and sites.
 
 use std::net::IpAddr;
 
@@ -15,7 +15,7 @@ pub(crate) fn uses_tls(url: &str) -> bool {
     Endpoint::smtp(url).is_some_and(|server| server.encryption != Encryption::None)
 }
 
-/// True if a password can be sent to this mail server: the way there is encrypted, or stays on this machine.
+/// Whether a password may be sent to this mail server: the connection is encrypted or on loopback.
 pub fn can_send_password(url: &str) -> bool {
     Endpoint::smtp(url).is_some_and(|server| server.is_confidential())
 }
@@ -47,7 +47,7 @@ impl Endpoint {
         Self::parse(url, "imap", [993, 143, 143])
     }
 
-    /// Parses a URL such as `smtps://mail.example`. A login within it is refused, since others may read the file.
+    /// Parses a URL such as `smtps://mail.example`. Embedded credentials are refused, since others may read the file.
     pub fn smtp(url: &str) -> Option<Self> {
         Self::parse(url, "smtp", [SUBMISSIONS_PORT, SUBMISSION_PORT, SMTP_PORT])
     }

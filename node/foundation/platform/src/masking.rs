@@ -1,12 +1,11 @@
-//! Hides people outside from those who are not to see them: in answers, events, webhooks, on displays of
-//! phones and in the log.
+//! Masks external parties' personal data from roles that may not see it: in API responses, events, webhooks, phone
+//! displays and the log.
 //!
-//! Texts are looked through for everything that can be a telephone number, whatever field they stand in. So
-//! a field that is added later is covered too. Numbers and agents of the site stay, and so do ids, by which
-//! requests name things, and answers that are marked as [`MaskExempt`]. Names are hidden where they are read
-//! from the rows of customers.
+//! All strings are scanned for anything that could be a phone number, whatever their field, so fields added later are
+//! covered too. The site's own numbers and agents stay visible, as do resource ids and responses marked [`MaskExempt`].
+//! Names are masked where customer rows are read.
 //!
-//! Invariant: whatever somebody sends back as it was shown changes nothing ([`Mask::restore_masked`]).
+//! Invariant: writing back a masked value unmodified changes nothing ([`Mask::restore_masked`]).
 
 use std::borrow::Cow;
 use std::fmt;
@@ -27,18 +26,16 @@ use strowger_model::site::{PrivacyLevel, Site};
 use strowger_state::State;
 use strowger_state::crm::participant::address_spans;
 
-/// Stands for what is hidden. Nobody can dial it, and no code begins with it.
+/// The placeholder for masked text. It cannot be dialled, and no code begins with it.
 pub const HIDDEN: &str = "****";
 const SHOWN_DIGITS: usize = 4;
-/// Digits of the longest number that is hidden: those of payment cards are longer than any telephone number.
+/// Maximum digits of a masked number: payment card numbers are longer than any phone number.
 const DIGITS_MAX: usize = 19;
-/// Digits of the shortest number that is recognised in groups such as `138 0013 8000`, unless it begins with
-/// `+` or 0.
+/// Minimum digits of a grouped number such as `138 0013 8000`, unless it begins with `+` or 0.
 const GROUPED_MIN: usize = 10;
-/// Letters that may stand right before a number, as in `tel13800138000`.
+/// Maximum length of an alphabetic prefix directly before a number, as in `tel13800138000`.
 const LETTERS_MAX: usize = 5;
-/// Fields by which requests name things, and amounts that are texts. None of them has a telephone number of
-/// somebody outside.
+/// Fields that hold resource ids, or amounts as strings. None contains an external phone number.
 const HANDLES: [&str; 18] = [
     "id",
     "cursor",
@@ -63,15 +60,15 @@ const HANDLES: [&str; 18] = [
 /// Fields with a customer id, an agent's note or IVR digits.
 const CONTENT: [&str; 3] = ["customer", "note", "keys"];
 
-/// Marks an answer that has nothing of people outside, but amounts of money that look like their numbers.
+/// Marks a response without personal data, whose monetary amounts would be mistaken for phone numbers.
 #[derive(Clone, Copy, Debug)]
 pub struct MaskExempt;
 
-/// The things that somebody is not to see.
+/// Determines what is masked for a viewer.
 #[derive(Clone, Default)]
 pub struct Mask {
     shows: PrivacyLevel,
-    /// Its numbers, extensions, agents and queues are no people outside.
+    /// The site's own numbers, extensions, agents and queues are never masked.
     site: Option<Arc<Site>>,
     /// Customer ids, agents' notes and IVR digits are hidden too.
     hides_content: bool,
@@ -83,7 +80,7 @@ impl fmt::Debug for Mask {
     }
 }
 
-/// A number in a text.
+/// The byte range of a number in a text.
 struct Found {
     from: usize,
     to: usize,
@@ -103,8 +100,8 @@ impl Mask {
         Self::new(shows, site)
     }
 
-    /// The mask of the phone at a leg. That of an agent shows no more of a caller than the screen: when a queue
-    /// rings it, when it calls the last caller again, and when it calls for a campaign.
+    /// The mask for the phone on a leg. An agent's phone reveals no more about a customer than the desktop does: on
+    /// queue calls, when calling back the last caller, and on campaign calls.
     pub fn for_phone(state: &State, call: &CallRow, role: &LegRole) -> Self {
         let mask = Self::for_role(state, Role::Agent);
         let is_agents = match role {
@@ -127,7 +124,7 @@ impl Mask {
         self
     }
 
-    /// The same mask, which also hides customer ids, agents' notes and IVR digits in JSON if `hides`.
+    /// Sets whether customer ids, agents' notes and IVR digits in JSON are also hidden.
     pub fn hiding_content(mut self, hides: bool) -> Self {
         self.hides_content = hides;
         self
@@ -137,7 +134,6 @@ impl Mask {
         self.hides_content
     }
 
-    /// How much it shows of numbers and names.
     pub fn level(&self) -> PrivacyLevel {
         self.shows
     }
@@ -146,12 +142,12 @@ impl Mask {
         self.shows == PrivacyLevel::Full
     }
 
-    /// True if names of people outside are hidden as well.
+    /// Whether external parties' names are hidden too.
     pub fn hides_names(&self) -> bool {
         self.shows == PrivacyLevel::Nothing
     }
 
-    /// A text without the numbers in it.
+    /// Masks the external numbers in `text`.
     pub fn redact_text<'t>(&self, text: &'t str) -> Cow<'t, str> {
         if self.shows_numbers() {
             return text.into();
@@ -161,7 +157,7 @@ impl Mask {
         out.into()
     }
 
-    /// The same for a text in JSON. Names of fields, ids and numbers without quotation marks stay.
+    /// Masks the external numbers in a JSON document. Keys, ids and numeric literals are left unchanged.
     pub fn redact_json(&self, text: String) -> String {
         if self.shows_numbers() && !self.hides_content {
             return text;
@@ -221,7 +217,7 @@ impl Mask {
         values.chain(known).for_each(|text| self.redact_value(text));
     }
 
-    /// A record without its values, if names are hidden and it belongs to a customer.
+    /// Masks a record's values if names are hidden and it belongs to a customer.
     pub fn redact_record(&self, mut record: api::Record) -> api::Record {
         if self.hides_names() && record.customer.is_some() {
             let values = record.fields.values_mut();
@@ -230,7 +226,7 @@ impl Mask {
         record
     }
 
-    /// A case without the customer's name and all that people have written, if names are hidden.
+    /// Masks a case's customer name and free text if names are hidden.
     pub fn redact_case(&self, mut case: api::Case) -> api::Case {
         if self.hides_names() {
             let notes = case.notes.iter_mut().map(|note| &mut note.text);
@@ -243,8 +239,7 @@ impl Mask {
         case
     }
 
-    /// A task without the customer's name and all that people have written about it, if names are hidden. It may be
-    /// the subject of a case.
+    /// Masks a task's customer name and free text if names are hidden. That text may be the subject of a case.
     pub fn redact_task(&self, mut task: api::Task) -> api::Task {
         if self.hides_names() {
             let texts = [&mut task.why, &mut task.note].into_iter();
@@ -272,8 +267,7 @@ impl Mask {
         version
     }
 
-    /// A text as it was meant that somebody has changed: where it has something hidden, the same of the text
-    /// before is put back.
+    /// Unmasks an edited text: each masked part of `edited` is replaced with its value from `original`.
     pub fn restore_masked(&self, written: &str, before: &str) -> String {
         if self.shows_numbers() || !written.contains(HIDDEN) {
             return written.to_owned();
@@ -286,7 +280,7 @@ impl Mask {
         if !self.hides_names() {
             for (span, shown) in masked_addresses(before) {
                 let restored = addressed.replacen(&shown, before.get(span.clone()).unwrap_or_default(), 1);
-                // Text around it must not turn it into something that is no longer masked.
+                // The surrounding text must not turn the address into something that is no longer masked.
                 if address_spans(&restored).any(|found| restored.get(found) == before.get(span.clone())) {
                     addressed = restored;
                 }
@@ -301,7 +295,7 @@ impl Mask {
                 out.push_str(head);
                 put_back.push((out.len(), out.len() + number.len()));
                 out.push_str(number);
-                // With a letter right behind it, it would not be taken for a number any more.
+                // A directly following letter would stop it from being recognised as a number.
                 if tail.bytes().next().is_some_and(is_word) {
                     out.push(' ');
                 }
@@ -309,7 +303,7 @@ impl Mask {
             }
         }
         out.push_str(rest);
-        // Somebody could write so around a hidden number that it is shown from then on.
+        // Guard against text crafted around a masked number so that it would be revealed from then on.
         let hidden = self.numbers_in(&out);
         let is_hidden = |(from, to): &(usize, usize)| {
             let mut hidden = hidden.iter();
@@ -331,13 +325,13 @@ impl Mask {
         let (mut parts, body) = response.into_parts();
         parts.headers.remove(header::CONTENT_LENGTH);
         if body.size_hint().exact().is_some() {
-            // It is in memory already.
+            // The body is already in memory.
             return match to_bytes(body, usize::MAX).await {
                 Ok(whole) => Response::from_parts(parts, Body::from(self.bytes(&whole))),
                 Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
             };
         }
-        // Long lists are sent in parts, each with whole records.
+        // Long lists are streamed in chunks of whole records.
         let mask = self.clone();
         let hidden = body.into_data_stream().map(move |part| part.map(|part| mask.bytes(&part)));
         Response::from_parts(parts, Body::from_stream(hidden))
@@ -369,12 +363,12 @@ impl Mask {
         out.push_str(&text[done..]);
     }
 
-    /// The numbers outside in a text, in order. They consist of ASCII, so the text can be cut there.
+    /// Finds the external numbers in `text`, in order. They are ASCII, so the spans are on character boundaries.
     fn numbers_in(&self, text: &str) -> Vec<Found> {
         let bytes = text.as_bytes();
         let (mut found, mut at) = (Vec::new(), 0);
         while let Some(byte) = bytes.get(at) {
-            // A new line in JSON, or a sign in an address of the web, is no part of a number.
+            // JSON escapes and percent-encoded bytes are not part of a number.
             let escaped = match byte {
                 b'\\' if bytes.get(at + 1) == Some(&b'u') => 6,
                 b'\\' => 2,
@@ -401,7 +395,7 @@ impl Mask {
         found
     }
 
-    /// The number outside that begins with this word.
+    /// The external number that starts at this word, if any.
     fn number_at(&self, text: &str, (from, end): (usize, usize)) -> Option<Found> {
         let bytes = text.as_bytes();
         let word = &bytes[from..end];
@@ -433,7 +427,7 @@ impl Mask {
             true => GROUPED_MIN,
             false => DIGITS_MIN,
         };
-        // Nobody dials more digits, or pays with them: they are a hash.
+        // Anything longer than a phone or card number is a hash.
         let is_number = (least..=DIGITS_MAX).contains(&digits);
         is_number.then_some(Found { from: begin, to })
     }
@@ -458,8 +452,8 @@ fn masked_addresses(text: &str) -> Vec<(Range<usize>, String)> {
     masked.collect()
 }
 
-/// True for a call of an agent to the last caller: the exchange may have put the number in its place, and the
-/// agent never have seen it.
+/// Whether an agent is calling back the last caller. The PBX may have substituted the number, so the agent may never
+/// have seen it.
 fn is_called_again(state: &State, call: &CallRow) -> bool {
     let extension = call.from.extension.as_ref();
     let Some((site, extension)) = state.site(&call.tenant).zip(extension) else {
@@ -472,12 +466,12 @@ fn is_called_again(state: &State, call: &CallRow) -> bool {
     })
 }
 
-/// True for a value by which a request names a thing. The place of the next page has only digits and letters.
+/// Whether the value is a resource id or a pagination cursor, which has only hex digits.
 fn is_handle(field: &str, value: &str) -> bool {
     HANDLES.contains(&field) || field == "next" && value.bytes().all(|one| one.is_ascii_hexdigit())
 }
 
-/// The place of the quotation mark that ends a text in JSON.
+/// The offset of the quotation mark that ends a JSON string.
 fn end_of_text(quoted: &str) -> usize {
     let mut is_escaped = false;
     let end = quoted.bytes().position(|byte| {
@@ -512,7 +506,7 @@ fn end_of_date(bytes: &[u8], from: usize) -> Option<usize> {
     (fits && !goes_on).then_some(from + 10)
 }
 
-/// The next group of digits, behind one or two signs that people write within numbers.
+/// The next group of digits, after one or two separators.
 fn next_group(bytes: &[u8], from: usize) -> Option<(usize, usize)> {
     let signs = bytes[from..].iter().take_while(|one| b" -()".contains(one));
     let begin = from + Some(signs.count()).filter(|signs| (1..=2).contains(signs))?;

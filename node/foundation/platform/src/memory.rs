@@ -1,4 +1,4 @@
-//! Memory of this process, as its allocator counts it.
+//! The process's memory usage, from allocator statistics.
 
 use tikv_jemalloc_ctl::{Error, epoch, stats};
 
@@ -6,11 +6,11 @@ use tikv_jemalloc_ctl::{Error, epoch, stats};
 pub struct Memory {
     /// Allocated and not freed, in bytes.
     pub allocated: u64,
-    /// Held from the system for that, in bytes.
+    /// Resident in physical memory, in bytes.
     pub resident: u64,
 }
 
-/// The memory in use now.
+/// Reads the current memory usage.
 ///
 /// # Errors
 /// If the allocator was built without statistics.

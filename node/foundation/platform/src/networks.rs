@@ -1,4 +1,4 @@
-//! The networks of this machine's interfaces, and the right to put addresses on these.
+//! The networks of this host's interfaces, and the capabilities needed to assign addresses to them.
 
 use std::net::IpAddr;
 
@@ -7,11 +7,11 @@ use nix::ifaddrs::{InterfaceAddress, getifaddrs};
 use nix::net::if_::InterfaceFlags;
 use nix::sys::socket::SockaddrStorage;
 
-/// CAP_NET_ADMIN and CAP_NET_RAW among the capabilities of a process (capabilities(7)).
+/// The CAP_NET_ADMIN and CAP_NET_RAW bits (capabilities(7)).
 const CAPABILITIES: u64 = 1 << 12 | 1 << 13;
 
-/// The networks of this machine's interfaces, with its own address in each. An address without
-/// a network, as service addresses are, is left out.
+/// The address and prefix of each non-loopback interface. Host-only prefixes, such as those of service addresses, are
+/// omitted.
 pub fn networks() -> Vec<IpNet> {
     let interfaces = getifaddrs().into_iter().flatten();
     let real = interfaces.filter(|one| !one.flags.contains(InterfaceFlags::IFF_LOOPBACK));
@@ -33,8 +33,8 @@ pub fn network_of(interface: &InterfaceAddress) -> Option<IpNet> {
     IpNet::with_netmask(own, mask).ok()
 }
 
-/// True when this process may put addresses on interfaces and announce them: it has the
-/// capabilities CAP_NET_ADMIN and CAP_NET_RAW, or nobody can say.
+/// Whether this process may assign and announce addresses, which takes CAP_NET_ADMIN and CAP_NET_RAW. True if the
+/// capabilities cannot be read.
 pub fn can_move_addresses() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let effective = status.lines().find_map(|line| line.strip_prefix("CapEff:"));

@@ -22,7 +22,7 @@ pub const HIDDEN: io::ErrorKind = io::ErrorKind::Unsupported;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Archive {
     pub backend: Backend,
-    /// Days after the end of a call at which its recording moves.
+    /// Days after the end of a call at which its recording is archived.
     pub after_days: u64,
 }
 

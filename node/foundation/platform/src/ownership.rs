@@ -1,5 +1,5 @@
-//! Gives the files of a node to the system user that runs its daemon, so that `strowgerd init` can
-//! be run as root and the daemon need not be.
+//! Changes the owner of a node's files to the daemon's user, so that `strowgerd init` can run as root and the daemon
+//! need not.
 
 use std::io;
 use std::os::unix::fs::lchown;
@@ -8,10 +8,10 @@ use std::path::Path;
 use crate::config::NodeConfig;
 use crate::fault::{OperatorError, code};
 
-/// The list of users of the system (passwd(5)).
+/// The system's user database (passwd(5)).
 const USERS: &str = "/etc/passwd";
 
-/// The user that the package makes for its service.
+/// The user that the package creates for its service.
 const OF_SERVICE: &str = "strowger";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,8 +21,7 @@ pub struct Owner {
 }
 
 impl Owner {
-    /// The user that runs the daemon of this node file: the one named; or, for the node file of the
-    /// package's service, the package's own.
+    /// The user that the daemon runs as: `user` if given, otherwise the service user for the packaged node file.
     pub fn for_daemon(config: &NodeConfig, named: Option<&str>) -> Result<Option<Self>, OperatorError> {
         match named {
             Some(name) => Self::from_name(name).map(Some),
@@ -31,7 +30,7 @@ impl Owner {
         }
     }
 
-    /// The user with this name, or with numbers such as `1001:1001`.
+    /// Resolves a user name, or a `UID:GID` pair such as `1001:1001`.
     pub fn from_name(name: &str) -> Result<Self, OperatorError> {
         let users = std::fs::read_to_string(USERS).unwrap_or_default();
         Self::find(name, &users).ok_or_else(|| {
@@ -61,8 +60,8 @@ impl Owner {
         })
     }
 
-    /// Gives the data folder and the log to this user. The folder of the log is made if it is
-    /// missing; one with other files in it, such as `/var/log`, stays as it is.
+    /// Changes the owner of the data directory and the log to this user. The log directory is created if missing; a
+    /// shared one, such as `/var/log`, keeps its owner.
     pub fn chown_files(self, config: &NodeConfig) -> Result<(), OperatorError> {
         let failed = |path: &Path, error: &io::Error| {
             let next = "run this command as root";
@@ -75,8 +74,7 @@ impl Owner {
         self.give_log(log).map_err(|error| failed(log, &error))
     }
 
-    /// Gives the directory `to` the permissions of `from`. As root, also gives it and its contents to the
-    /// owner of `from`.
+    /// Copies the permissions of `from` to the directory `to`. As root, also copies the owner, recursively.
     pub fn copy_permissions(from: &Path, to: &Path) -> io::Result<()> {
         use std::os::unix::fs::{MetadataExt, PermissionsExt};
 
@@ -121,7 +119,7 @@ impl Owner {
         self.take(log)
     }
 
-    /// Gives a file, or a folder with everything in it. Links are not followed.
+    /// Does not follow symlinks.
     fn give_all(self, path: &Path) -> io::Result<()> {
         if path.symlink_metadata()?.is_dir() {
             for entry in std::fs::read_dir(path)? {

@@ -1,8 +1,7 @@
-//! Requests between the daemons of a cluster, apart from Raft: the status of a node, sound files, and
-//! recordings.
+//! Node-to-node requests other than Raft: node status, audio files and recordings.
 //!
-//! The first byte shows that a request belongs to this module. One-way messages belong to
-//! telephony. So both share the connection without knowing each other's messages.
+//! The first byte routes a request to this module, while one-way messages go to telephony. So both share the connection
+//! without knowing each other's messages.
 
 use serde::{Deserialize, Serialize};
 use strowger_actors::host::ActorHost;
@@ -16,13 +15,13 @@ use strowger_sip::ladder::TracedMessage;
 
 use crate::certificate::{Certificate, Certificates};
 
-/// First byte of a request of this module.
+/// First byte of a [`PeerRequest`].
 pub const EDGE: u8 = 0;
-/// First byte of an [`ActorRequest`]. A node that lacks this service says so, so it needs no feature level.
+/// First byte of an [`ActorRequest`]. A node without this service returns an error, so no feature level is needed.
 pub const ACTORS: u8 = 1;
-/// First byte of a request about the file of an attachment.
+/// First byte of an attachment request.
 pub const ATTACHMENTS: u8 = 2;
-/// First byte of a request about the reporting database.
+/// First byte of a reporting database request.
 pub const REPORTING: u8 = 9;
 
 /// A request to the actor host of a node.
@@ -35,7 +34,7 @@ pub enum ActorRequest {
 }
 
 impl ActorRequest {
-    /// Runs it on this node. Each actor comes with its restarts.
+    /// Runs the request on this node. Returns each actor with its restart count.
     pub fn execute(&self, host: &ActorHost) -> Vec<(ActorId, u32)> {
         let mut actors = host.list();
         if let Self::Crash(target) = self {
@@ -44,7 +43,7 @@ impl ActorRequest {
         actors
     }
 
-    /// Runs it on another node; `None` without a response in time.
+    /// Runs the request on another node; `None` on timeout.
     pub async fn send(
         &self,
         cluster: &Cluster,
@@ -59,21 +58,21 @@ impl ActorRequest {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PeerRequest {
-    /// The status of the node. Answered with [`PeerStatus`].
+    /// Gets the node's status. Returns [`PeerStatus`].
     Status,
-    /// The bytes of a blob from an offset, at most a piece. Answered with [`BlobChunk`].
+    /// Gets one chunk of a blob, starting at an offset. Returns [`BlobChunk`].
     Piece(BlobId, u64),
-    /// Fetch these blobs from me unless you hold them. Answered with [`BlobsPresent`].
+    /// Asks the node to fetch any of these blobs that it lacks from the sender. Returns [`BlobsPresent`].
     Hold(Vec<BlobId>),
-    /// Keep these passages of recordings. Answered with [`BlobsPresent`].
+    /// Stores these recording chunks. Returns [`BlobsPresent`].
     Record(Vec<ReplicatedChunk>),
-    /// The passages of a recording. Answered with `Passages`.
+    /// Lists the chunks of a recording.
     Passages(RecordingId),
-    /// The passage of a recording with this number. Answered with [`BlobChunk`].
+    /// Gets a recording chunk by number. Returns [`BlobChunk`].
     Passage(RecordingId, u64),
-    /// Keep the sound of a text that was spoken during a call. Answered with [`BlobsPresent`].
+    /// Caches TTS audio that was synthesised during a call. Returns [`BlobsPresent`].
     Spoken(TtsCacheEntry),
-    /// The SIP messages of these legs. Answered with [`SipMessages`].
+    /// Gets the SIP messages of these legs. Returns [`SipMessages`].
     Ladder(Vec<String>),
 }
 
@@ -85,7 +84,7 @@ pub struct SipMessages(pub Vec<TracedMessage>);
 #[serde(rename = "Recorded")]
 pub struct ReplicatedChunk {
     pub recording: RecordingId,
-    /// The passage, as it is written (`recordings::read_chunk`).
+    /// The chunk in its on-disk format (`recordings::read_chunk`).
     #[serde(with = "encoding::bytes")]
     pub passage: Vec<u8>,
 }
@@ -99,9 +98,9 @@ pub struct PeerStatus {
     pub version: String,
     /// Hash of the state at `applied`.
     pub state_hash: Option<[u8; 16]>,
-    /// True while the node is fenced off, though its process runs.
+    /// The node is running but fenced.
     pub aside: bool,
-    /// End of its certificate for HTTPS, if it serves that.
+    /// Expiry of its HTTPS certificate, if it serves HTTPS.
     #[serde(default, skip_serializing_if = "encoding::is_default")]
     pub certificate_ends: Option<TimeMs>,
     /// Expiry of its certificate for SIP over TLS.
@@ -113,7 +112,7 @@ pub struct PeerStatus {
     pub scrubbed_at: Option<TimeMs>,
 }
 
-/// A piece of a blob; `None` if the node does not have it.
+/// A chunk of a blob; `None` if the node does not have it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Piece")]
 pub struct BlobChunk(pub Option<Vec<u8>>);
@@ -122,7 +121,7 @@ pub struct BlobChunk(pub Option<Vec<u8>>);
 #[serde(rename = "Held")]
 pub struct BlobsPresent(pub bool);
 
-/// Asks the daemon of `node`. `None` if it does not answer in time, or not as expected.
+/// Sends a request to `node`. `None` on timeout or an undecodable response.
 pub async fn send_request<T: serde::de::DeserializeOwned>(
     cluster: &Cluster,
     node: NodeNumber,
@@ -162,13 +161,13 @@ pub async fn status(cluster: &Cluster, certificates: &Certificates, blobs: &crat
     }
 }
 
-/// A text that a node has spoken, for the others.
+/// TTS audio that a node has synthesised and shares with its peers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Spoken")]
 pub struct TtsCacheEntry {
-    /// The text.
+    /// Identifies the text.
     pub speech: SpeechId,
-    /// Its sound, as a WAV file.
+    /// A WAV file.
     #[serde(with = "encoding::bytes")]
     pub sound: Vec<u8>,
 }

@@ -1,4 +1,4 @@
-//! The names by which phones log in that set themselves up.
+//! SIP user names of auto-provisioned phones.
 
 use strowger_model::ids::Mac;
 
@@ -11,7 +11,6 @@ pub fn parse_login(login: &str) -> Option<Mac> {
     (self::login_name(phone) == login).then_some(phone)
 }
 
-/// The beginning of such a name.
 const LOGIN: &str = "phone-";
 
 #[cfg(test)]

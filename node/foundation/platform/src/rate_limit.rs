@@ -1,5 +1,4 @@
-//! Leaky buckets: they limit how often something may happen. Those in a table have keys, and their
-//! number is bounded.
+//! Leaky bucket rate limiters, standalone or in a keyed table of bounded size.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -7,7 +6,7 @@ use std::time::{Duration, Instant};
 
 pub use strowger_model::security::ban::source_of;
 
-/// A level that falls by one each time `every` has passed.
+/// A fill level that drains by one per interval.
 #[derive(Clone, Copy, Debug)]
 struct Level {
     height: f64,
@@ -21,7 +20,7 @@ impl Level {
     }
 }
 
-/// Levels by key.
+/// A table of leaky buckets, by key.
 #[derive(Debug)]
 pub struct Buckets<K> {
     every: Duration,
@@ -30,20 +29,19 @@ pub struct Buckets<K> {
 }
 
 impl<K: Eq + Hash> Buckets<K> {
-    /// At most `most` buckets, each of which loses one each time `every` has passed.
+    /// Creates a table of up to `capacity` buckets, each draining by one per `interval`.
     pub fn new(most: usize, every: Duration) -> Self {
         Self { every, most, levels: HashMap::new() }
     }
 
-    /// True while a bucket holds less than `limit`.
+    /// Whether the bucket can take one more without exceeding `limit`.
     pub fn has_capacity(&self, key: &K, limit: u32, now: Instant) -> bool {
         let level = self.levels.get(key);
-        // There must be room for a whole one: a part of one that has leaked out is not enough.
+        // A whole unit must fit; a partly drained one is not enough.
         level.is_none_or(|level| level.now(now, self.every) + 1.0 <= f64::from(limit))
     }
 
-    /// Adds one to a bucket, which holds at most `limit`. False when there is no place for another
-    /// bucket.
+    /// Adds one to a bucket, saturating at `limit`. Returns false if the table is full.
     pub fn add(&mut self, key: K, limit: u32, now: Instant) -> bool {
         if !self.levels.contains_key(&key) && self.levels.len() >= self.most {
             let every = self.every;
@@ -59,8 +57,7 @@ impl<K: Eq + Hash> Buckets<K> {
         true
     }
 
-    /// Adds one to a bucket if there is room for it. When there is no place for another bucket,
-    /// nothing is counted, and there is room.
+    /// Adds one to a bucket if it fits. Fails open: if the table is full, the request is allowed without being counted.
     pub fn try_acquire(&mut self, key: K, limit: u32, now: Instant) -> bool {
         let has_room = self.has_capacity(&key, limit, now);
         if has_room {
@@ -79,13 +76,12 @@ impl<K: Eq + Hash> Buckets<K> {
     }
 }
 
-/// One bucket, kept beside the thing whose changes it limits.
+/// A single bucket, embedded in the object that it rate-limits.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Bucket(Option<Level>);
 
 impl Bucket {
-    /// Adds one if the bucket then holds `limit` at most. It loses one each time `every` has
-    /// passed.
+    /// Adds one unless that would exceed `limit`. The bucket drains by one per `interval`.
     pub fn try_acquire(&mut self, limit: u32, every: Duration, now: Instant) -> bool {
         let height = self.0.map_or(0.0, |level| level.now(now, every)) + 1.0;
         let has_room = height <= f64::from(limit);

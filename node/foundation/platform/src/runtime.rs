@@ -1,5 +1,5 @@
-//! The runtimes of a command of the daemon. Commands are plain functions, because a future is
-//! compiled where it runs: this way the program has only to be linked after this library.
+//! Tokio runtimes for the daemon's commands. Commands are plain functions, because a future is compiled in the crate
+//! that runs it: this way the binary only needs linking after this library is built.
 
 use std::thread::available_parallelism;
 
@@ -18,31 +18,31 @@ pub enum Output {
     Json,
 }
 
-/// Runs `work` on a runtime of its own. Tasks that still block at its end are left behind: the
-/// process ends anyway.
+/// Runs `work` on a new runtime. Tasks that are still blocking when it ends are abandoned, since the process is about
+/// to exit.
 pub fn run(work: impl Future<Output = Result<(), OperatorError>>) -> Result<(), OperatorError> {
-    // The log, the state and the sound have threads of their own, so tasks get one thread for two
-    // processors. With more threads, most tasks would wake one that finds nothing to do.
+    // The log, the state machine and media have their own threads, so tasks get one worker per two CPUs. With more
+    // workers, most tasks would wake one that finds nothing to do.
     let runtime = build(Builder::new_multi_thread().worker_threads(one_for(2)))?;
     let done = runtime.block_on(work);
     runtime.shutdown_background();
     done
 }
 
-/// A second runtime, for tasks that may keep a thread busy for a while: they hold up only each other. What
-/// they spawn or open stays there. It ends when this is dropped, and its tasks with it.
+/// A separate runtime for tasks that may hog a thread, so that they delay only each other. Tasks and sockets that they
+/// create stay on it. Dropping it cancels its tasks.
 pub struct SideRuntime {
     runtime: Option<Runtime>,
     handle: Handle,
 }
 
 impl SideRuntime {
-    /// A runtime with threads of this name, one for four processors.
+    /// Creates a runtime with one worker per four CPUs, whose threads are called `name`.
     pub fn new(name: &str) -> Result<Self, OperatorError> {
         Self::with(&mut Builder::new_multi_thread(), name)
     }
 
-    /// The same for requests and jobs: all its threads, including the blocking pool, are [`strict`].
+    /// Like [`Self::new`], for requests and jobs: all its threads, including the blocking pool, are [`strict`].
     pub fn strict(name: &str) -> Result<Self, OperatorError> {
         Self::with(Builder::new_multi_thread().on_thread_start(strict::enable), name)
     }
@@ -59,16 +59,17 @@ impl SideRuntime {
 
 impl Drop for SideRuntime {
     fn drop(&mut self) {
-        // Dropping the runtime itself would wait, which a task may not do.
+        // Dropping the runtime would block, which is not allowed in an async context.
         if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_background();
         }
     }
 }
 
-/// Runs CPU-heavy work on a [`strict`] thread that calls preempt, and passes its panic on. Blocks.
+/// Runs CPU-heavy work on a low-priority [`strict`] thread, so that call processing preempts it, and propagates its
+/// panic. Blocks.
 ///
-/// It takes a new thread, because a pooled one could not regain its priority without privileges.
+/// It spawns a new thread, because a pooled one could not regain its priority without privileges.
 pub fn at_low_priority<T: Send>(work: impl FnOnce() -> T + Send) -> T {
     /// Moderate, because the work may briefly hold a lock that calls need.
     const NICE: i32 = 5;
@@ -86,14 +87,14 @@ pub fn at_low_priority<T: Send>(work: impl FnOnce() -> T + Send) -> T {
     result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
-/// The number of threads for sound. Each is woken up to a thousand times a second, so a large machine has no more
-/// than the ports of its addresses can keep busy.
+/// The number of media threads. Each wakes up to a thousand times a second, so even a large host gets no more than its
+/// RTP ports can keep busy.
 pub fn media_threads() -> usize {
     const THREADS_MAX: usize = 16;
     one_for(2).min(THREADS_MAX)
 }
 
-/// The number of threads if there is one for so many processors.
+/// The thread count for one thread per `cpus_per_thread` CPUs, rounded up.
 fn one_for(processors: usize) -> usize {
     let all = available_parallelism().map_or(1, usize::from);
     all.div_ceil(processors)

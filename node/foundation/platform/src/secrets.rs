@@ -1,17 +1,15 @@
-//! Secrets: sealed before they are proposed, opened only in memory.
+//! Secrets are sealed before they are proposed, and opened only in memory.
 //!
-//! All keys are derived from the key of the cluster's founding CA, which every member has and
-//! which never enters the log. The secret of an extension is its digest HA1 for each algorithm
-//! (RFC 7616 §3.4.2, RFC 8760), not its password. Passwords are stored of our accounts at carriers,
-//! because the carrier's realm is not known before it asks, and of phones that set themselves up,
-//! because a phone gets its password again if the answer was lost.
+//! All keys are derived from the key of the cluster's founding CA, which every member has and which never enters the
+//! log. An extension's secret is its digest HA1 for each algorithm (RFC 7616 §3.4.2, RFC 8760), not its password.
+//! Passwords are stored only for trunk accounts, because the carrier's realm is unknown until it challenges, and for
+//! provisioned phones, because a phone fetches its password again if the response was lost.
 //!
-//! Each recording has a random key for its sound. It is sealed like a secret, and goes with the row of the
-//! recording ([`AudioKey`]).
+//! Each recording has a random audio key, which is sealed like a secret and stored in the recording's row
+//! ([`AudioKey`]).
 //!
-//! Sealed form: a version byte, a nonce of 24 bytes, and the value encrypted with
-//! XChaCha20-Poly1305. Tenant and name are authenticated with it, so that no row can be
-//! exchanged for another.
+//! Sealed format: a version byte, a 24-byte nonce, and the value encrypted with XChaCha20-Poly1305. Tenant and name are
+//! authenticated as associated data, so rows cannot be swapped.
 
 mod login;
 
@@ -38,9 +36,9 @@ use crate::limits;
 
 const VERSION: u8 = 1;
 const NONCE_BYTES: usize = 24;
-/// Stands in the place of a row's name for a checkpoint: that of a new call has no name yet.
+/// The associated data of checkpoints, used instead of a row name because a new call has none yet.
 const CHECKPOINT: &[u8] = b"checkpoint of a leg";
-/// Contexts of key derivation, one for each use.
+/// Key derivation contexts, one per purpose.
 const SEAL_CONTEXT: &str = "strowger 2026 seal of secrets";
 const TOKEN_CONTEXT: &str = "strowger 2026 admin token";
 const RENEWED_CONTEXT: &str = "strowger 2026 renewed admin tokens";
@@ -49,13 +47,13 @@ const SIP_CONTEXT: &str = "strowger 2026 sip tokens";
 /// The digest secret of an extension.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Credentials {
-    /// The realm that the hashes were made for.
+    /// The realm that the hashes were computed for.
     pub realm: String,
     /// HA1 = hash of `user:realm:password`, lower case hexadecimal, by algorithm.
     pub ha1: BTreeMap<DigestAlgorithm, String>,
 }
 
-/// The same, as it is sealed: hashes as bytes, since a site has thousands of them.
+/// The sealed form of [`Credentials`], with binary hashes because a site has thousands of them.
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "Hashes")]
 pub struct DigestHashes {
@@ -86,14 +84,13 @@ impl From<DigestHashes> for Credentials {
 }
 
 impl Credentials {
-    /// Makes the hashes for every known algorithm, so that a site may change its list.
+    /// Computes the hashes for every supported algorithm, so that a site can change its algorithm list.
     pub fn from_password(user: &str, realm: &str, password: &str) -> Self {
         DigestHashes::of(user, realm, password).into()
     }
 }
 
-/// The key that opens the sealed secrets of a cluster, as an operator stores it. It opens no
-/// connection and signs nothing.
+/// The exportable key to a cluster's sealed secrets. It cannot authenticate connections or sign anything.
 pub struct SealKey(XChaCha20Poly1305);
 
 const SEAL_KEY_PREFIX: &str = "swk1.";
@@ -104,14 +101,14 @@ impl SealKey {
         Self(XChaCha20Poly1305::new(&key.into()))
     }
 
-    /// Reads the text of a key: `swk1.` and 64 hexadecimal digits.
+    /// Parses an exported key: `swk1.` followed by 64 hex digits.
     pub fn parse(text: &str) -> Option<Self> {
         let mut key = [0; 32];
         hex::decode_to_slice(text.strip_prefix(SEAL_KEY_PREFIX)?, &mut key).ok()?;
         Some(Self(XChaCha20Poly1305::new(&key.into())))
     }
 
-    /// True if it opens the secret that stands in [`Table::Secret`] under this key.
+    /// Whether it decrypts the secret stored under `key` in [`Table::Secret`].
     pub fn opens_secret(&self, key: &[u8], sealed: &[u8]) -> bool {
         self.open_secret(key, sealed).is_some()
     }
@@ -125,40 +122,40 @@ impl SealKey {
         seal_with(&self.0, key, plain)
     }
 
-    /// True if it opens the key of this recording.
+    /// Whether it decrypts this recording's audio key.
     pub fn opens_recording(&self, recording: RecordingId, sealed: &[u8]) -> bool {
         open_with(&self.0, recording.to_string().as_bytes(), sealed).is_some()
     }
 }
 
-/// The key of the sound of one recording.
+/// The encryption key of one recording's audio.
 pub struct AudioKey(XChaCha20Poly1305);
 
 impl AudioKey {
-    /// Bytes that a sealed value has more than the value itself: version, nonce and authentication code.
+    /// Bytes that sealing adds: version, nonce and authentication tag.
     pub const MORE: usize = 1 + NONCE_BYTES + 16;
 
-    /// Seals sound for its place in the recording.
+    /// Seals audio, binding it to its position in the recording.
     ///
-    /// The nonce is drawn anew each time: 24 random bytes never come twice. A counter could, after a
-    /// takeover, a restart or a leap of the clock.
+    /// Each call draws a random nonce, since 24 random bytes never repeat. A counter could repeat after a failover, a
+    /// restart or a clock step.
     pub fn seal(&self, place: &[u8], sound: &[u8]) -> Vec<u8> {
         seal_with(&self.0, place, sound)
     }
 
-    /// Opens sealed sound. `None` if it was sealed with another key or for another place, or is damaged.
+    /// Opens sealed audio. `None` if the key or position differs, or the data is corrupt.
     pub fn open(&self, place: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
         open_with(&self.0, place, sealed)
     }
 }
 
-/// The keys of a cluster. None of them is stored anywhere.
+/// The cluster's derived keys. None of them is persisted.
 pub struct Vault {
     seal: XChaCha20Poly1305,
     seal_text: String,
     /// The admin token before the first renewal.
     token: String,
-    /// Key of the later ones.
+    /// The key from which renewed admin tokens are derived.
     renewed: [u8; 32],
     /// Replaces that key after a CA rotation.
     keyring: OnceLock<Keyring>,
@@ -167,7 +164,7 @@ pub struct Vault {
     nobody: Arc<Credentials>,
 }
 
-/// The credentials that were read since the sealed secrets last changed.
+/// Credentials decrypted since the sealed secrets last changed.
 #[derive(Default)]
 struct Opened {
     /// See [`RowsRead::secrets_version`].
@@ -176,7 +173,7 @@ struct Opened {
 }
 
 impl Vault {
-    /// The keys made by `derive` from a context. `derive` belongs to the cluster's identity.
+    /// Derives each key from its context with `derive`, which comes from the cluster's identity.
     pub fn new(derive: impl Fn(&str) -> [u8; 32]) -> Self {
         let seal = derive(SEAL_CONTEXT);
         Self {
@@ -201,7 +198,7 @@ impl Vault {
         Arc::clone(&self.nobody)
     }
 
-    /// The admin token of the cluster after so many renewals. Nobody can tell it from earlier ones.
+    /// The cluster's admin token after this many renewals. It cannot be derived from earlier tokens.
     pub fn admin_token(&self, renewals: u64) -> String {
         if renewals == 0 {
             return self.token.clone();
@@ -211,23 +208,23 @@ impl Vault {
         letters(hash.as_bytes())
     }
 
-    /// The key that opens this cluster's secrets, as [`SealKey`] reads it.
+    /// Exports the key to this cluster's secrets, in the format that [`SealKey`] parses.
     pub fn export_key(&self) -> String {
         self.seal_text.clone()
     }
 
-    /// Seals a secret again that was sealed under `old`; `None` if it cannot be opened.
+    /// Re-encrypts a secret that was sealed under `old`; `None` if it cannot be opened.
     pub fn reseal(&self, old: &SealKey, tenant: &TenantId, extension: &Extension, sealed: &[u8]) -> Option<Vec<u8>> {
         self.reseal_as(old, &secret_key(tenant, extension), sealed)
     }
 
-    /// Seals a secret that is kept under the name `from` again for the name `to`; `None` if it cannot be opened.
+    /// Re-encrypts the secret named `from` for the name `to`; `None` if it cannot be opened.
     pub fn rename(&self, tenant: &TenantId, (from, to): (&Extension, &Extension), sealed: &[u8]) -> Option<Vec<u8>> {
         let plain = self.open_named(tenant, from, sealed)?;
         Some(self.seal_named(tenant, to, &plain))
     }
 
-    /// True if two sealed secrets, each with the name under which it is kept, are the same.
+    /// Whether two sealed secrets, each given with its name, have the same plaintext.
     pub fn is_same(&self, tenant: &TenantId, one: (&Extension, &[u8]), other: (&Extension, &[u8])) -> bool {
         let open = |(name, sealed)| self.open_named(tenant, name, sealed);
         open(one).is_some_and(|plain| open(other) == Some(plain))
@@ -238,54 +235,53 @@ impl Vault {
         Some(seal_with(&self.seal, name, &plain))
     }
 
-    /// Draws a key for the sound of a recording, and seals it for the log.
+    /// Generates a recording's audio key, and seals it for the log.
     pub fn new_audio_key(&self, recording: RecordingId) -> Vec<u8> {
         let key: [u8; 32] = rand::random();
         seal_with(&self.seal, recording.to_string().as_bytes(), &key)
     }
 
-    /// Opens the key of a recording, as its row has it.
+    /// Opens the audio key stored in a recording's row.
     pub fn open_audio_key(&self, recording: RecordingId, sealed: &[u8]) -> Option<AudioKey> {
         let key = open_with(&self.seal, recording.to_string().as_bytes(), sealed)?;
         let key: [u8; 32] = key.try_into().ok()?;
         Some(AudioKey(XChaCha20Poly1305::new(&key.into())))
     }
 
-    /// Seals the key of a recording again that was sealed under `old`; `None` if it cannot be opened.
+    /// Re-encrypts an audio key that was sealed under `old`; `None` if it cannot be opened.
     pub fn reseal_audio_key(&self, old: &SealKey, recording: RecordingId, sealed: &[u8]) -> Option<Vec<u8>> {
         self.reseal_as(old, recording.to_string().as_bytes(), sealed)
     }
 
-    /// Seals the checkpoint of a leg that has keys for encrypted sound.
+    /// Seals the checkpoint of a leg that has SRTP keys.
     pub fn seal_checkpoint(&self, plain: &[u8]) -> Vec<u8> {
         seal_with(&self.seal, CHECKPOINT, plain)
     }
 
-    /// Opens such a checkpoint. `None` for one that was not sealed.
+    /// Opens a sealed checkpoint. `None` if it was not sealed.
     pub fn open_checkpoint(&self, sealed: &[u8]) -> Option<Vec<u8>> {
         open_with(&self.seal, CHECKPOINT, sealed)
     }
 
-    /// Compares `presented` with the admin token after so many renewals, in constant time.
+    /// Compares `presented` with the admin token after this many renewals, in constant time.
     pub fn is_admin(&self, presented: &str, renewals: u64) -> bool {
         let ours = blake3::hash(self.admin_token(renewals).as_bytes());
         verify_secret(presented, ours.as_bytes())
     }
 
-    /// Key of the authentication codes in SIP tags, Call-IDs and branches.
+    /// The MAC key for SIP tags, Call-IDs and branches.
     pub fn sip_key(&self) -> [u8; 32] {
         self.sip
     }
 
-    /// A name made for one purpose: the same on every node of the cluster, and not to be guessed by
-    /// anybody else.
+    /// Derives a name for `purpose` that is the same on every node, and unguessable outside the cluster.
     pub fn derive_name(&self, purpose: &str) -> String {
         let hash = blake3::keyed_hash(&self.sip, purpose.as_bytes());
         let bytes = hash.as_bytes().get(..limits::PASSWORD_LETTERS);
         letters(bytes.unwrap_or_default())
     }
 
-    /// Seals the password of a trunk's account at its carrier for the log.
+    /// Seals a trunk's carrier password for the log.
     pub fn seal_account(&self, tenant: &TenantId, trunk: &TrunkName, password: &str) -> Vec<u8> {
         self.seal_named(tenant, &account_secret(trunk), password.as_bytes())
     }
@@ -314,7 +310,7 @@ impl Vault {
         Some(Credentials::from_password(login, realm, &password))
     }
 
-    /// The committed password of a trunk's account at its carrier.
+    /// A trunk's committed carrier password.
     pub fn account_password(&self, rows: &dyn RowsRead, tenant: &TenantId, trunk: &TrunkName) -> Option<String> {
         String::from_utf8(self.named_secret(rows, tenant, &account_secret(trunk))?).ok()
     }
@@ -346,7 +342,7 @@ impl Vault {
         self.open_lookup(&site.tenant, (name, &site.host_of(name)?), &sealed)
     }
 
-    /// Seals the secret of a place where flows look something up, together with its address.
+    /// Seals a lookup's secret, binding it to the lookup's address.
     pub fn seal_lookup(
         &self,
         tenant: &TenantId,
@@ -357,8 +353,8 @@ impl Vault {
         self.seal_named(tenant, &lookup_secret(look_up), plain.as_bytes())
     }
 
-    /// Opens such a sealed secret. `None` also if it was sealed for another address: a site that returns
-    /// must not send it to a host of the past.
+    /// Opens a lookup's secret. `None` also if it was sealed for another address, so that a site rollback cannot send
+    /// it to a former host.
     pub fn open_lookup(
         &self,
         tenant: &TenantId,
@@ -370,12 +366,12 @@ impl Vault {
         Some(secret.to_owned())
     }
 
-    /// Seals the secret with which events for a webhook are signed, together with its address.
+    /// Seals a webhook's signing secret, binding it to the URL.
     pub fn seal_webhook(&self, tenant: &TenantId, (webhook, url): (&WebhookName, &str), secret: &str) -> Vec<u8> {
         self.seal_named(tenant, &webhook_secret(webhook), format!("{url}\n{secret}").as_bytes())
     }
 
-    /// The committed secret of a webhook. `None` also if it was meant for another address.
+    /// A webhook's committed secret. `None` also if it was sealed for another URL.
     pub fn webhook_secret(
         &self,
         rows: &dyn RowsRead,
@@ -388,7 +384,7 @@ impl Vault {
         Some(secret.to_owned())
     }
 
-    /// Seals the key with which the marks of a tenant's erased people are made.
+    /// Seals a tenant's tombstone key.
     pub fn seal_tombstone_key(&self, tenant: &TenantId, key: &TombstoneKey) -> Vec<u8> {
         self.seal_named(tenant, &tombstone_secret(), &key.0)
     }
@@ -398,33 +394,33 @@ impl Vault {
         Some(TombstoneKey(key.try_into().ok()?))
     }
 
-    /// The committed key of a tenant's marks; `None` if nobody was erased there yet.
+    /// A tenant's committed tombstone key; `None` before its first erasure.
     pub fn tombstone_key(&self, rows: &dyn RowsRead, tenant: &TenantId) -> Option<TombstoneKey> {
         let sealed = rows.get(Table::Secret, &secret_key(tenant, &tombstone_secret()))?;
         self.open_tombstone_key(tenant, &sealed)
     }
 
-    /// Makes the credentials of an extension and seals them for the log.
+    /// Computes an extension's credentials and seals them for the log.
     pub fn seal_credentials(&self, tenant: &TenantId, extension: &Extension, realm: &str, password: &str) -> Vec<u8> {
         let plain = encoding::encode(&DigestHashes::of(extension.as_str(), realm, password));
         self.seal_named(tenant, extension, &plain)
     }
 
-    /// Opens sealed credentials. `None` if they were sealed by another cluster, or are damaged.
+    /// Opens sealed credentials. `None` if they were sealed by another cluster, or are corrupt.
     pub fn open_credentials(&self, tenant: &TenantId, extension: &Extension, sealed: &[u8]) -> Option<Credentials> {
         let plain = self.open_named(tenant, extension, sealed)?;
         let hashes: DigestHashes = encoding::decode(&plain).ok()?;
         Some(Credentials::from(hashes))
     }
 
-    /// The committed credentials of an extension. They are opened once and kept until any secret changes.
+    /// An extension's committed credentials. They are cached until any secret changes.
     pub fn credentials(
         &self,
         rows: &dyn RowsRead,
         tenant: &TenantId,
         extension: &Extension,
     ) -> Option<Arc<Credentials>> {
-        // Asked before the row is read: if that changes in between, the version that is kept with it is the old one.
+        // Read the version before the row, so that a concurrent change leaves the entry under the old version.
         let version = rows.secrets_version();
         let key = (tenant.clone(), extension.clone());
         {
@@ -448,8 +444,8 @@ impl Vault {
         Some(credentials)
     }
 
-    /// The credentials that an extension had with earlier versions of the site, at most
-    /// [`limits::FORMER_PASSWORDS`]. They let nobody in.
+    /// An extension's credentials from earlier site versions, at most [`limits::FORMER_PASSWORDS`]. They never
+    /// authenticate a request.
     pub fn former_credentials(
         &self,
         rows: &dyn RowsRead,
@@ -471,7 +467,7 @@ pub fn generate_token_secret() -> String {
     letters(&rand::random::<[u8; limits::TOKEN_LETTERS]>())
 }
 
-/// The hash by which the secret of an access token is stored.
+/// The stored hash of an access token's secret.
 pub fn secret_hash(secret: &str) -> [u8; 32] {
     *blake3::hash(secret.as_bytes()).as_bytes()
 }
@@ -499,12 +495,12 @@ fn open_with(cipher: &XChaCha20Poly1305, name: &[u8], sealed: &[u8]) -> Option<V
     (*version == VERSION).then(|| cipher.decrypt(&XNonce::from(*nonce), payload).ok()).flatten()
 }
 
-/// A password of 100 random bits, in letters that are not easily confused.
+/// Generates a password of 100 random bits, from an alphabet without look-alike characters.
 pub fn generate_password() -> String {
     letters(&rand::random::<[u8; limits::PASSWORD_LETTERS]>())
 }
 
-/// One letter for each byte: its low five bits.
+/// Maps the low five bits of each byte to a character.
 fn letters(bytes: &[u8]) -> String {
     const ALPHABET: &[u8; 32] = b"abcdefghjkmnpqrstuvwxyz023456789";
     bytes.iter().filter_map(|byte| ALPHABET.get(usize::from(byte & 31))).map(|letter| char::from(*letter)).collect()
@@ -524,7 +520,7 @@ mod tests {
     #[test]
     fn ha1_is_the_hash_of_user_realm_password() {
         let made = Credentials::from_password("Mufasa", "http-auth@example.org", "Circle of Life");
-        // RFC 7616 §3.9.1 has the final answers; these are the HA1 values behind them.
+        // RFC 7616 §3.9.1 lists the digest responses; these are the underlying HA1 values.
         let md5 = made.ha1.get(&DigestAlgorithm::Md5).map(String::as_str);
         assert_eq!(md5, Some("3d78807defe7de2157e2b0b6573a855f"));
         let sha = made.ha1.get(&DigestAlgorithm::Sha256).map(String::as_str);
@@ -574,7 +570,7 @@ mod tests {
             (Some("first"), Some(0), Some("first")),
             (Some("not read"), Some(0), Some("first")),
             (Some("second"), Some(1), Some("second")),
-            // A reader that began before the change comes late.
+            // A stale reader that started before the change.
             (Some("first"), Some(0), Some("first")),
             (Some("not read"), Some(1), Some("second")),
             (Some("uncounted"), None, Some("uncounted")),

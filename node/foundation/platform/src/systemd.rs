@@ -1,11 +1,9 @@
-//! Messages to the service manager that started this process, such as systemd (sd_notify(3)):
-//! that the node serves, opens its log again, ends, and lives.
+//! Notifies the service manager, such as systemd (sd_notify(3)), of readiness, log reloads, shutdown and liveness.
 //!
-//! The sign of life has no timer of its own. The loops that carry out the node's duties report
-//! each turn, and the sign is sent only when every one of them has turned since the last one. So
-//! if one of them hangs, the service manager ends the process and starts it again.
+//! The watchdog ping has no timer of its own. The node's critical loops report each iteration, and a ping is sent only
+//! when all of them have reported since the last one. So if one hangs, the service manager restarts the process.
 //!
-//! A process without a service manager sends nothing.
+//! Without a service manager, nothing is sent.
 
 use std::ffi::OsString;
 use std::os::linux::net::SocketAddrExt;
@@ -17,20 +15,19 @@ use std::time::{Duration, Instant};
 use nix::time::{ClockId, clock_gettime};
 use parking_lot::Mutex;
 
-/// Signs of life sent within the time after which the service manager takes the process for dead.
 const SIGNS: u32 = 3;
 
-/// Longest wait for a service manager that does not read. It loses the message then.
+/// The message is dropped if the service manager does not read it within this time.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// A duty of the node whose loop never ends.
+/// A long-running loop that the watchdog monitors.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WatchdogCheck {
-    /// Being a member of the cluster.
+    /// Cluster membership.
     Cluster,
-    /// Holding the service addresses.
+    /// Service address ownership.
     Addresses,
-    /// Sending SIP only with a lease.
+    /// The lease that gates outgoing SIP.
     Lease,
 }
 
@@ -38,14 +35,14 @@ const DUTIES: usize = 3;
 
 static MANAGER: LazyLock<Option<Manager>> = LazyLock::new(|| Manager::named_by(std::env::var_os));
 
-/// Reports that the loop of a duty has turned once more.
+/// Reports that a monitored loop has completed an iteration.
 pub fn report_alive(duty: WatchdogCheck) {
     if let Some(manager) = &*MANAGER {
         manager.turned(duty, Instant::now());
     }
 }
 
-/// Shows what the process does, in one line.
+/// Sets the one-line status that the service manager shows.
 pub fn notify_status(text: &str) {
     if let Some(manager) = &*MANAGER {
         manager.status(text);
@@ -77,14 +74,14 @@ pub fn notify_stopping() {
 struct Manager {
     socket: UnixDatagram,
     to: SocketAddr,
-    /// Least pause between two signs of life; `None` if the service manager waits for none.
+    /// Minimum interval between watchdog pings; `None` if the watchdog is disabled.
     pause: Option<Duration>,
     said: Mutex<Said>,
 }
 
 #[derive(Default)]
 struct Said {
-    /// The duties that have turned since the last sign of life.
+    /// The checks that have reported since the last ping.
     turned: [bool; DUTIES],
     lived: Option<Instant>,
     is_ready: bool,
@@ -92,7 +89,7 @@ struct Said {
 }
 
 impl Manager {
-    /// The service manager that the environment names.
+    /// Connects to the service manager given by `NOTIFY_SOCKET`.
     fn named_by(variable: impl Fn(&'static str) -> Option<OsString>) -> Option<Self> {
         let name = variable("NOTIFY_SOCKET")?;
         let to = match name.as_bytes() {
@@ -102,7 +99,7 @@ impl Manager {
         let socket = UnixDatagram::unbound().ok()?;
         socket.set_write_timeout(Some(PATIENCE)).ok()?;
         let number = |name: &'static str| variable(name)?.to_str()?.parse::<u64>().ok();
-        // The variables are inherited: they may have been meant for a parent process.
+        // The variables are inherited, so they may be intended for a parent process.
         let is_meant = number("WATCHDOG_PID").is_none_or(|pid| pid == u64::from(std::process::id()));
         let timeout = number("WATCHDOG_USEC").filter(|timeout| is_meant && *timeout > 0);
         Some(Self {
@@ -140,8 +137,7 @@ impl Manager {
     }
 
     fn reload(&self, work: impl FnOnce()) {
-        // At the end of a reload the process says that it is ready. Before its first time that
-        // would be wrong.
+        // A reload ends with `READY=1`, which must not be sent before the node is first ready.
         if !self.said.lock().is_ready {
             return work();
         }
@@ -163,7 +159,7 @@ impl Manager {
 mod tests {
     use super::*;
 
-    /// A service manager with a socket of this name, and its client.
+    /// Returns a mock service manager socket called `name`, and a client for it.
     fn pair(name: &str, watchdog: &str) -> (UnixDatagram, Manager) {
         let at = match name.strip_prefix('@') {
             Some(name) => SocketAddr::from_abstract_name(name),

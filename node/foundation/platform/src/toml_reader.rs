@@ -1,8 +1,8 @@
-//! Reads TOML written by people: every value knows its line, an unknown key is an error that
-//! suggests the nearest known one, and a wrong type is an error that says what is expected.
+//! Reads hand-written TOML: every value carries its line, an unknown key is an error that suggests the nearest known
+//! one, and a type error names the expected type.
 //!
-//! Used for the node file and the site file. Deliberately without serde: derived types lose the
-//! line of values that have the right type and a wrong meaning, and cannot suggest names.
+//! Used for the node file and the site file. It avoids serde deliberately: derived types lose the line of well-typed
+//! but invalid values, and cannot suggest names.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
@@ -21,12 +21,11 @@ pub struct TomlErrorCodes {
     pub unknown: &'static str,
     /// Missing, wrong type, out of range.
     pub value: &'static str,
-    /// The name here of something that people know by another name: gets the section and the key they
-    /// wrote, and says what to write.
+    /// Given a section and an unknown key that other products use, returns a hint about our equivalent.
     pub foreign: fn(&str, &str) -> Option<&'static str>,
 }
 
-/// A text with its file name for messages, and the values that override it.
+/// A TOML document, with its file name for messages and its overrides.
 #[derive(Debug)]
 pub struct TomlSource<'t> {
     file: &'t str,
@@ -35,7 +34,7 @@ pub struct TomlSource<'t> {
     /// Byte offset at which each line begins.
     lines: Vec<usize>,
     overrides: &'t [Override<'t>],
-    /// Names that can be overridden, as far as they have been read.
+    /// The overridable names that have been read so far.
     asked: RefCell<BTreeSet<String>>,
 }
 
@@ -43,14 +42,14 @@ pub struct TomlSource<'t> {
 #[derive(Debug)]
 pub struct Override<'t> {
     pub variable: &'t str,
-    /// `section.key` in small letters.
+    /// `section.key` in lower case.
     pub name: String,
     pub value: Spanned<DeValue<'t>>,
     /// Set when the key is read.
     pub used: Cell<bool>,
 }
 
-/// A name and its text, each with its position.
+/// A name and its string value, each with its location.
 pub type NamedText = (Located<String>, Located<String>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -101,7 +100,7 @@ impl<'t> TomlSource<'t> {
     }
 }
 
-/// A value found in the text or the environment.
+/// A value from the document or the environment.
 #[derive(Clone, Copy)]
 struct Found<'d, 't> {
     value: &'d Spanned<DeValue<'t>>,
@@ -135,7 +134,7 @@ impl<'d, 't> Section<'d, 't> {
         &self.name
     }
 
-    /// `file:line` of a key; `None` when it is not written.
+    /// `file:line` of a key; `None` if it is absent.
     pub fn key_location(&self, key: &str) -> Option<String> {
         let value = self.entries?.get(key)?;
         Some(self.source.location(value.span().start))
@@ -146,7 +145,7 @@ impl<'d, 't> Section<'d, 't> {
         self.key_location(key).unwrap_or_else(|| self.location())
     }
 
-    /// The text of a key, without reading the key.
+    /// A key's string value, without marking the key as read.
     pub fn peek(&self, key: &str) -> Option<&'d str> {
         match self.entries?.get(key)?.get_ref() {
             DeValue::String(text) => Some(text),
@@ -236,7 +235,7 @@ impl<'d, 't> Section<'d, 't> {
         }
     }
 
-    /// A text that must be there.
+    /// A required string.
     pub fn required(&mut self, key: &'static str) -> Result<Located<String>, OperatorError> {
         self.text(key)?.ok_or_else(|| {
             OperatorError::new(
@@ -248,7 +247,7 @@ impl<'d, 't> Section<'d, 't> {
         })
     }
 
-    /// A whole number within `range`.
+    /// An integer within `range`.
     pub fn number(
         &mut self,
         key: &'static str,
@@ -293,7 +292,7 @@ impl<'d, 't> Section<'d, 't> {
         }
     }
 
-    /// A table of names with whole numbers within `range`, such as `skills = {lang = 3}`.
+    /// A table of integers within `range`, such as `skills = {lang = 3}`.
     pub fn levels(
         &mut self,
         key: &'static str,
@@ -316,7 +315,7 @@ impl<'d, 't> Section<'d, 't> {
         Ok(levels)
     }
 
-    /// A table of names with texts, such as `keys = {1 = "queue:main"}`.
+    /// A table of strings, such as `keys = {1 = "queue:main"}`.
     pub fn named_texts(&mut self, key: &'static str) -> Result<Vec<NamedText>, OperatorError> {
         let wanted = format!("{key} = {{name = \"…\", …}}");
         let mut texts = Vec::new();
@@ -386,13 +385,12 @@ impl<'d, 't> Section<'d, 't> {
         self.allow_only([])
     }
 
-    /// Refuses the keys that were not read so far and are none of `names`.
+    /// Refuses any key that has not been read and is not in `names`.
     pub fn allow_only(&mut self, names: impl IntoIterator<Item = &'static str>) -> Result<(), OperatorError> {
         self.unknown_keys(names).into_iter().next().map_or(Ok(()), Err)
     }
 
-    /// A [`OperatorError`] for each key that was not read so far and is none of `names`, in the order of the
-    /// text.
+    /// An [`OperatorError`] for each key that has not been read and is not in `names`, in document order.
     pub fn unknown_keys(&mut self, names: impl IntoIterator<Item = &'static str>) -> Vec<OperatorError> {
         self.asked.extend(names);
         let entries = self.entries.into_iter().flat_map(|entries| entries.iter());
@@ -436,7 +434,7 @@ impl<'d, 't> Section<'d, 't> {
     }
 }
 
-/// The refusal of an unknown key, with the nearest known one.
+/// The error for an unknown key, suggesting the nearest known one.
 pub fn unknown_key<'k>(
     code: &'static str,
     key: &str,

@@ -14,7 +14,7 @@ use crate::disk::DiskSpace;
 const WINDOW_MIN: Duration = Duration::from_secs(1);
 /// RTP reports and commits can be seconds apart, so they are averaged over this time.
 const WINDOW_SPARSE: Duration = Duration::from_secs(60);
-/// An average over a longer window says nothing about the present.
+/// Older samples are too stale to be useful.
 const WINDOW_MAX: Duration = Duration::from_secs(120);
 
 /// The running totals of a numerator and its denominator.

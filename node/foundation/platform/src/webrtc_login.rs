@@ -1,8 +1,8 @@
-//! The login of an agent's page that is a phone.
+//! SIP credentials for an agent's WebRTC softphone.
 //!
-//! It is stored nowhere. The name says whose access token it belongs to and until when it holds, and every
-//! node derives the password from that name with a key of the cluster. So it works at all nodes at once,
-//! and ends with the access token. A page that lives gets a new one in time.
+//! They are not stored. The user name encodes the access token's id and an expiry time, and every node derives the
+//! password from that name with a cluster key. So they work on all nodes immediately, and end with the access token. An
+//! open softphone renews them before they expire.
 
 use std::fmt;
 
@@ -17,7 +17,7 @@ use crate::secrets::Vault;
 
 const PREFIX: &str = "page-";
 
-/// How long a login holds. The page asks for the next one after half of it.
+/// The softphone renews its login halfway through this lifetime.
 pub const LASTS_MS: u64 = 600_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,7 +33,7 @@ impl fmt::Display for SoftphoneLogin {
 }
 
 impl SoftphoneLogin {
-    /// A login for the bearer of an access token, from now on.
+    /// Creates a login for the holder of an access token, valid from `now`.
     pub fn new(token: TokenId, now: TimeMs) -> Self {
         let ends_at = now.plus(LASTS_MS);
         Self { token, ends_at }
@@ -57,8 +57,8 @@ impl SoftphoneLogin {
         vault.derive_name(&format!("password of {self}"))
     }
 
-    /// The extension that the page may be a phone of: that of the agent or user whose token it has. `None` once the
-    /// login or the token has ended, and for an agent without an extension where phones can register.
+    /// The extension that the softphone may register as: that of the token's agent or user. `None` once the login or
+    /// token has expired, or if there is no extension that accepts registrations.
     pub fn extension(&self, state: &State, site: &Site) -> Option<Extension> {
         let row = state.tokens.get(&self.token)?;
         self.line_of(row, site, state.meta.now.max(wall()))

@@ -1,4 +1,4 @@
-//! Campaigns: lists of calls that agents make, as a site file names them.
+//! The `[[campaign]]` section: outbound calling campaigns.
 
 use jiff::tz::TimeZone;
 use strowger_model::crm::formula::Formula;
@@ -24,7 +24,7 @@ const DAY_MS: u64 = 24 * 3_600_000;
 /// Units of time in `retry`, with their lengths in ms.
 const UNITS: [(&str, u64); 3] = [("minute", 60_000), ("hour", 3_600_000), ("day", DAY_MS)];
 
-/// The keys about who is called, and who calls.
+/// Keys for the call list, agents and dialling rules.
 pub(super) const CAMPAIGN: &[CampaignKey] = &[
     CampaignKey::manual("name", "\"heat-pump-check\"", "campaign name").since(1).required(),
     CampaignKey::bound(
@@ -298,7 +298,7 @@ pub(super) const CAMPAIGN: &[CampaignKey] = &[
     .display_with(|campaign| words::optional(campaign.until)),
 ];
 
-/// The step that follows a talk, as a site writes it.
+/// Parses an outcome action: `done`, `never` or `again in N units`.
 fn retry(text: &Located<String>) -> Result<Retry, OperatorError> {
     let again = || {
         let (count, unit) = text.value.strip_prefix("again in ")?.split_once(' ')?;
@@ -318,7 +318,7 @@ fn retry(text: &Located<String>) -> Result<Retry, OperatorError> {
     }
 }
 
-/// Reads one entry of `redial`. It has no `never`: a network's response is no opt-out.
+/// Parses one entry of `redial`. `never` is not allowed, since a network response is not an opt-out.
 fn redial_rule(result: &Located<String>, action: &Located<String>) -> Result<(DialResult, Retry), OperatorError> {
     let is_unreached = |result: &DialResult| *result != DialResult::Answered;
     let known = DialResult::from_name(&result.value).filter(is_unreached).ok_or_else(|| {
@@ -368,7 +368,7 @@ impl SiteReader<'_> {
         insert_unique(campaigns, "campaign", &name, spec)
     }
 
-    /// Refuses an outcome that the site does not have, nor any below it.
+    /// Checks that `name` is a known outcome or outcome group.
     pub(super) fn check_outcome_or_group(
         &self,
         campaign: &CampaignSpec,
@@ -385,7 +385,7 @@ impl SiteReader<'_> {
         check_reference("outcome", &name.value, &name.place, known.into_iter())
     }
 
-    /// The beginning of a day by the clock of the site.
+    /// Parses a date as midnight in the site's time zone.
     fn day(&self, text: &Located<String>) -> Result<TimeMs, OperatorError> {
         let zone = TimeZone::get(&self.read.site.timezone).unwrap_or(TimeZone::UTC);
         let is_day = text.value.len() == "2026-09-01".len();
@@ -394,7 +394,7 @@ impl SiteReader<'_> {
     }
 }
 
-/// The campaigns of a site, for people.
+/// One human-readable summary line per campaign.
 pub(super) fn describe(site: &Site) -> Vec<String> {
     let campaigns = site.records.campaigns.iter();
     let lines = campaigns.map(|(name, spec)| {
@@ -417,7 +417,7 @@ pub(super) fn describe(site: &Site) -> Vec<String> {
     lines.collect()
 }
 
-/// Things that campaigns lack, and that somebody may ask for later.
+/// Warnings about missing campaign settings, such as the consent basis.
 pub(super) fn missing_settings(site: &Site) -> Vec<String> {
     let campaigns = site.records.campaigns.iter();
     let without = campaigns.filter(|(_, spec)| spec.consent.is_empty());

@@ -19,13 +19,13 @@ use super::{bind, words};
 type CampaignKey = SiteKey<CampaignSpec>;
 type VariantKey = SiteKey<VariantSpec>;
 
-/// Fields, questions and conversion goals. They are stored with each task.
+/// Maximum number of fields, questions or conversion goals, which are stored with each task.
 const LIST_MAX: usize = 20;
-/// Quota cells. They are counted in the campaign's row.
+/// Maximum number of quota cells, whose counters are stored in the campaign's row.
 const QUOTAS_MAX: usize = 100;
-/// Characters of a message template.
+/// Maximum length of a message template, in characters.
 const TEXT_MAX: usize = 10_000;
-/// Characters of a subject, offer or opt-out notice.
+/// Maximum length of a subject, offer or opt-out notice, in characters.
 const LINE_MAX: usize = 200;
 
 pub(super) const CONTENT: &[CampaignKey] = &[

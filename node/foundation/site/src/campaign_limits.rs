@@ -1,6 +1,7 @@
-//! The limits of a campaign that only an administrator can raise.
+//! Campaign limits that only an administrator can raise.
 //!
-//! A supervisor's lower value is kept apart, in `supervisor_limits`, so that the administrator's stays known.
+//! A supervisor's lower value is stored separately, in `supervisor_limits`, so that the administrator's value is
+//! preserved.
 
 use strowger_model::limits::ATTEMPTS_PER_WEEK_MAX;
 use strowger_model::site::CampaignSpec;
@@ -12,7 +13,7 @@ pub(crate) const LOWERED: &str = "supervisor_limits";
 
 pub(crate) struct CampaignLimit {
     pub(crate) key: &'static str,
-    /// Its value; `None` is unlimited.
+    /// Returns the limit; `None` means unlimited.
     get: fn(&CampaignSpec) -> Option<u32>,
     set: fn(&mut CampaignSpec, u32),
 }
@@ -32,12 +33,12 @@ impl CampaignLimit {
         LIMITS.iter().find(|limit| limit.key == key)
     }
 
-    /// Its value if the key is unset.
+    /// The limit if the key is unset.
     pub(crate) fn default_value(&self) -> u64 {
         (self.get)(&CampaignSpec::default()).map_or(u64::MAX, u64::from)
     }
 
-    /// Whether a campaign of this kind has the limit.
+    /// Whether the limit applies to this kind of campaign.
     pub(crate) fn applies(&self, has_flow: bool, is_text: bool) -> bool {
         match self.key {
             "abandon_max_percent" => !has_flow && !is_text,

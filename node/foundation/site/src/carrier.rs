@@ -1,5 +1,4 @@
-//! Keys of a trunk whose carrier wants a registration or a password, and how numbers are written
-//! there.
+//! Trunk keys for carrier registration, credentials and number format.
 
 use strowger_model::ids::TrunkName;
 use strowger_model::site::{DialFormat, TrunkAuth, TrunkSpec, WeightedEntry};
@@ -137,8 +136,7 @@ pub(super) const ACCOUNT: &[TrunkKey] = &[
 ];
 
 impl SiteReader<'_> {
-    /// Checks which keys of an account fit together, reads its password, and sends calls to the
-    /// registrar unless the site says where else.
+    /// Validates the account keys, reads the password and defaults `destinations` to the registrar.
     pub(super) fn trunk_account(
         &mut self,
         part: &mut Part<'_, '_>,
@@ -179,7 +177,7 @@ impl SiteReader<'_> {
     }
 }
 
-/// Gives an outbound proxy without a transport that of the registrar or destinations, and refuses a TLS downgrade.
+/// Defaults the outbound proxy's transport to that of the registrar or destinations, and rejects a TLS downgrade.
 fn complete_proxy(part: &Part<'_, '_>, spec: &mut TrunkSpec) -> Result<(), OperatorError> {
     let protocol = |uri: &str| Protocol::from_uri(&Uri::parse(uri)?);
     let destinations = spec.destinations.iter().map(|to| to.what.as_str());
@@ -201,7 +199,7 @@ fn complete_proxy(part: &Part<'_, '_>, spec: &mut TrunkSpec) -> Result<(), Opera
     Err(value_error(what, next, place))
 }
 
-/// A name of ours at a carrier. It becomes part of addresses, and stands between quotes.
+/// Validates a carrier user name, which is embedded in SIP URIs and quoted strings.
 fn user_name(text: Located<String>) -> Result<String, OperatorError> {
     let fits = |one: char| !one.is_control() && !"\"\\<> ".contains(one);
     let length = (1..=limits::NAME_LETTERS_MAX).contains(&text.value.chars().count());
@@ -212,7 +210,7 @@ fn user_name(text: Located<String>) -> Result<String, OperatorError> {
     Err(invalid_value(&text, "a valid user name", next))
 }
 
-/// The password in a file: its only line.
+/// Parses a password file, which must have exactly one line.
 pub(super) fn parse_password(path: &Located<String>, bytes: &[u8]) -> Result<String, OperatorError> {
     let text = std::str::from_utf8(bytes).ok();
     let text = text.map(|text| text.trim_end_matches(['\r', '\n']));
@@ -227,7 +225,7 @@ pub(super) fn parse_password(path: &Located<String>, bytes: &[u8]) -> Result<Str
     })
 }
 
-/// Checks the SIP URI of another exchange: an address or a host name, without a user.
+/// Validates the URI of a SIP server: an IP address or host name, without a user part.
 pub(super) fn check_host(text: &Located<String>) -> Result<(), OperatorError> {
     let uri = Uri::parse(&text.value).filter(|uri| {
         let is_name = || {

@@ -1,4 +1,4 @@
-//! What carriers charge besides outbound minutes: toll-free inbound minutes and trunk rental.
+//! Carrier charges other than outbound minutes: toll-free inbound minutes and trunk rental.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use super::keys::{NumberKey, TrunkKey};
 use super::limit::parse_money;
 use super::read::{Part, SiteReader};
 
-/// A hundredth of the currency, in millionths.
+/// One cent, in millionths of the currency unit.
 const CENT: u64 = 10_000;
 
 pub(super) const NUMBER: NumberKey = NumberKey::manual(
@@ -55,7 +55,7 @@ impl SiteReader<'_> {
     }
 }
 
-/// These prices by description, for diffs.
+/// Inbound prices and rentals by label, for diffs.
 pub(super) fn prices_by_label(site: &Site) -> BTreeMap<String, u64> {
     let inbound = site.tariff.inbound.iter().map(|(number, price)| (format!("per minute to {number}"), *price));
     let rentals = site.tariff.rentals.iter().map(|(trunk, price)| (format!("per month of {trunk}"), *price));

@@ -1,4 +1,4 @@
-//! Trunks whose carrier wants a registration, or certain codecs and keys.
+//! Tests for trunk registration, codecs and DTMF modes.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use strowger_platform::fault::OperatorError;
 use super::ParsedSite;
 use crate::read;
 
-/// A site in Berlin with a trunk that has these lines.
+/// Parses a German site whose only trunk has the keys in `trunk`.
 fn site(trunk: &str) -> Result<ParsedSite, OperatorError> {
     let text = format!(
         "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\

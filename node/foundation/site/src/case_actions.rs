@@ -20,7 +20,7 @@ type ActionKey = SiteKey<CaseAction>;
 
 /// An action has exactly one of these keys.
 const EFFECTS: [&str; 8] = ["assign", "step", "state", "email", "sms", "campaign", "look_up", "webhook"];
-/// Keys, the effects that take them, and whether those require them.
+/// Each option key, the effects that accept it, and whether they require it.
 const OPTIONS: [(&str, &[&str], bool); 5] = [
     ("text", &["email", "sms"], true),
     ("subject", &["email"], true),
@@ -205,7 +205,7 @@ impl SiteReader<'_> {
     }
 }
 
-/// An action in a diff. Its texts may be long, so they are hashed.
+/// Summarises an action for diffs. Its texts may be long, so they are hashed.
 pub(super) fn summary(action: &CaseAction) -> String {
     let (keys, hash) = (non_default_values(ACTION, action).join(" "), words::short_hash(&format!("{action:?}")));
     format!("{} ({keys}) {hash}", action.name)

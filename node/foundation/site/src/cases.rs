@@ -1,4 +1,4 @@
-//! Kinds of case as a site file declares them, with their steps, fields and owners.
+//! The `[[case]]` section: case types with their steps, fields and owners.
 
 use strowger_model::crm::CaseSpec;
 use strowger_model::crm::case::{self, CaseOwner, CaseStep, SlaDuration, built_in_kinds};
@@ -19,7 +19,7 @@ use crate::limits;
 type CaseKey = SiteKey<CaseSpec>;
 type StepKey = SiteKey<CaseStep>;
 
-/// The word for the agent who took the case.
+/// Owner keyword for the agent who opened the case.
 const TAKER: &str = "taker";
 
 pub(super) const CASE: &[CaseKey] = &[
@@ -129,7 +129,6 @@ pub(super) const CASE: &[CaseKey] = &[
     .display_with(|kind| words::list(kind.actions.iter().map(super::case_actions::summary))),
 ];
 
-/// The keys of a step.
 const STEP: &[StepKey] = &[
     StepKey::bound("title", "\"Answer\"", "display title", |step| bind::parsed(&mut step.title, title))
         .since(1)
@@ -175,7 +174,8 @@ impl SiteReader<'_> {
         insert_unique(cases, "case type", &name, spec)
     }
 
-    /// Refuses a field that has another form in another kind: formulas have the cases of all kinds together.
+    /// Rejects a field whose type differs in another case type, since formulas see the cases of all types as one
+    /// collection.
     fn fields_agree(&self, kind: &KindName, spec: &CaseSpec, name: &Located<String>) -> Result<(), OperatorError> {
         let kinds = self.read.site.case_kinds();
         for (other, known) in kinds.into_iter().filter(|(other, _)| *other != kind) {
@@ -207,7 +207,7 @@ impl SiteReader<'_> {
         Ok(steps)
     }
 
-    /// Adds the fields of a section to those that its kind has already.
+    /// Merges the section's fields into the case type, replacing those with the same name.
     fn fields_of_case(&mut self, part: &mut Part<'_, '_>, kind: &mut CaseSpec) -> Result<(), OperatorError> {
         let mut written: Vec<String> = Vec::new();
         for mut part in part.sections("fields")? {
@@ -229,7 +229,7 @@ impl SiteReader<'_> {
         Ok(())
     }
 
-    /// The owner that a text names. Whether the site has it is checked after everything was read.
+    /// Parses a case owner. The reference is checked once the whole site is read.
     pub(super) fn owner_of_case(&mut self, text: Located<String>) -> Result<Option<CaseOwner>, OperatorError> {
         if text.value == TAKER {
             return Ok(None);
@@ -242,7 +242,7 @@ impl SiteReader<'_> {
         Ok(Some(owner))
     }
 
-    /// Checks the owners that kinds of case name, after all were read.
+    /// Checks the owner references of case types, once all sections are read.
     pub(super) fn check_case_owners(&self) -> Result<(), OperatorError> {
         let site = &self.read.site;
         let mut owners = self.named.owners.iter();
@@ -266,7 +266,7 @@ impl SiteReader<'_> {
         }
     }
 
-    /// Checks the campaigns that kinds of case name, after all were read.
+    /// Checks the campaign references of case types, once all sections are read.
     pub(super) fn check_case_campaigns(&self) -> Result<(), OperatorError> {
         let known = self.read.site.records.campaigns.keys();
         let known = known.map(CampaignName::as_str);
@@ -275,7 +275,7 @@ impl SiteReader<'_> {
     }
 }
 
-/// The kinds of case that a site declares, for people.
+/// One human-readable summary line per declared case type.
 pub(super) fn describe(site: &Site) -> Vec<String> {
     let kinds = site.records.cases.iter();
     let line = |(name, kind): (&KindName, &CaseSpec)| {

@@ -1,5 +1,4 @@
-//! Queues and agents of a site file, and the names they refer to: skills, teams, queues in
-//! steps, pause reasons.
+//! The `[[queue]]` and `[[agent]]` sections, and what they reference: skills, teams and pause reasons.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,25 +19,25 @@ use super::read::{
 use super::{bind, client, recording, tables, treatment, words, workplace};
 use crate::limits;
 
-/// Names that are defined, and names that are used and still to be checked.
+/// Declared names, and references that are checked once the whole site is read.
 #[derive(Debug, Default)]
 pub(super) struct NameRefs {
-    /// Skills of `[[skill]]`. Without any, the skills of agents count as defined.
+    /// Declared by `[[skill]]`. If empty, the agents' skills are declared implicitly.
     skills: BTreeSet<SkillName>,
-    /// Teams of `[[team]]`. Without any, the teams of agents count as defined.
+    /// Declared by `[[team]]`. If empty, the agents' teams are declared implicitly.
     pub(super) teams: BTreeSet<TeamName>,
-    /// Skills in the rules of queues.
+    /// Skills referenced by skill expressions.
     rules: Vec<Located<String>>,
-    /// Queues and teams in the steps of queues.
+    /// Queues and teams referenced by `relax` steps.
     step_queues: Vec<Located<String>>,
     step_teams: Vec<Located<String>>,
-    /// Kinds of record that fields name.
+    /// Record kinds referenced by link fields.
     pub(super) links: Vec<Located<String>>,
-    /// Owners that kinds of case name, each with its place.
+    /// Owners referenced by case types, each with its source location.
     pub(super) owners: Vec<(CaseOwner, String)>,
     /// The actions of case types.
     pub(super) case_actions: Vec<(strowger_model::ids::KindName, Located<String>)>,
-    /// Campaigns that kinds of case name.
+    /// Campaigns referenced by case types.
     pub(super) campaigns: Vec<Located<String>>,
 }
 
@@ -65,7 +64,7 @@ pub(super) const PAUSE: &[PauseKey] = &[
     .since(1),
 ];
 
-/// The choice of agents for the callers of a queue, and of callers for agents.
+/// Core queue keys: agent selection, caller priority and service level.
 pub(super) const QUEUE: &[QueueKey] = &[
     QueueKey::manual("name", "\"main\"", "unique name").since(1).required(),
     QueueKey::enumeration(
@@ -367,7 +366,7 @@ pub(super) const AGENT: &[AgentKey] = &[
     recording::AGENT,
 ];
 
-/// A step that lets more agents serve, such as `20s lang>=1 +queue other`.
+/// Formats a `relax` step, such as `20s lang>=1 +queue other`.
 fn step_words(step: &RelaxStep) -> String {
     let mut words = format!("{}s", step.after_ms / 1_000);
     if let Some(rule) = &step.skills {
@@ -451,7 +450,7 @@ impl SiteReader<'_> {
         Ok(rule)
     }
 
-    /// Reads one step of `relax`, which must be later than `latest` (in ms).
+    /// Reads one `relax` step, which must take effect after `previous_ms`.
     fn step(&mut self, mut part: Part<'_, '_>, latest: u64) -> Result<RelaxStep, OperatorError> {
         let step = self.read_keys(&[STEP], &mut part)?;
         let fault = |what: String, next: &str| Err(value_error(what, next, part.location()));
@@ -529,8 +528,7 @@ impl SiteReader<'_> {
         Ok(TeamName::from(&*team.value))
     }
 
-    /// Checks the agents' skills and teams and the queues that queues refer to, after all were
-    /// read.
+    /// Checks the skills, teams and queues referenced by queues, once all sections are read.
     pub(super) fn check_queue_references(&self) -> Result<(), OperatorError> {
         let site = &self.read.site;
         let agents = || site.agents.values();

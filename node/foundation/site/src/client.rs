@@ -1,4 +1,4 @@
-//! Client companies of a site file, for which its agents answer calls.
+//! The `[[client]]` section: companies whose calls an outsourcer's agents handle.
 
 use strowger_model::ids::{ClientName, QueueName};
 use strowger_model::site::{ClientSpec, NumberSpec, OutcomeRule, QueueSpec, Target};
@@ -144,7 +144,7 @@ impl SiteReader<'_> {
         Ok(ClientName::from(text.value.as_str()))
     }
 
-    /// Gives a queue to the client company that its section names, with the rules of that company.
+    /// Assigns a queue to its `client`, from which it inherits defaults.
     pub(super) fn assign_queue_client(
         &mut self,
         part: &mut Part<'_, '_>,
@@ -169,8 +169,7 @@ impl SiteReader<'_> {
         Ok(())
     }
 
-    /// The same for a number, whose section may name the client company. A number that leads to a queue
-    /// belongs to the client of that queue.
+    /// Assigns a number to its `client`. A number that targets a queue belongs to that queue's client.
     pub(super) fn assign_number_client(
         &mut self,
         written: Option<&Located<String>>,
@@ -199,7 +198,7 @@ impl SiteReader<'_> {
         };
         client.numbers.insert(number.to_owned());
         if queue.is_some() {
-            // The queue has the rule for recordings already.
+            // The queue already inherits the recording policy.
             spec.greeting = spec.greeting.or(client.greeting);
         } else {
             spec.record = spec.record.or(client.record);
@@ -217,7 +216,7 @@ mod tests {
     use super::super::{read, tests::wav};
     use super::*;
 
-    /// A site with two client companies, a queue of the first, and these lines more.
+    /// Parses a site with two clients and a queue owned by the first, followed by `extra`.
     fn site(more: &str) -> Result<super::super::ParsedSite, OperatorError> {
         let text = format!(
             r#"[cluster]

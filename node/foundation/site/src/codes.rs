@@ -1,4 +1,4 @@
-//! The codes that phones dial, as a site may change them.
+//! The `[codes]` section: configurable feature codes.
 
 use strowger_model::ids::Extension;
 use strowger_model::pbx::blf::BlfToggle;
@@ -12,7 +12,7 @@ use super::read::{Part, SiteReader, invalid_value, value_error};
 
 type CodeKey = SiteKey<FeatureCodes>;
 
-/// The codes of agents, which are the same at every site.
+/// Agent feature codes, which are not configurable.
 const OF_AGENTS: [&str; 9] = ["*11", "*12", "*13", "*14", "*15", "*16", "*17", "*18", "*19"];
 
 const LENGTH_MAX: usize = 8;
@@ -65,12 +65,12 @@ codes! {
     next_task since 1 "\"*10\"" "dial the agent's next [campaign](../supervisors/campaigns.md) call";
 }
 
-/// The codes that count only in a talk, each with the name of its key.
+/// In-call feature codes, each with its key name.
 pub(super) fn in_call_codes(codes: &FeatureCodes) -> [(&str, &str); 3] {
     [("transfer", &codes.transfer), ("join", &codes.join), ("record", &codes.record)]
 }
 
-/// A code; an empty text for none.
+/// Parses a feature code; an empty string disables the feature.
 pub(super) fn parse_code(text: Located<String>) -> Result<String, OperatorError> {
     if text.value.is_empty() {
         return Ok(text.value);
@@ -84,7 +84,7 @@ pub(super) fn parse_code(text: Located<String>) -> Result<String, OperatorError>
     Err(invalid_value(&text, "a valid feature code", next))
 }
 
-/// Rejects a code that already has a meaning other than `own`.
+/// Rejects a code that is already in use for anything other than `feature`.
 pub(super) fn check_unused(
     site: &Site,
     code: &Located<String>,
@@ -108,10 +108,10 @@ pub(super) fn check_unused(
 impl SiteReader<'_> {
     pub(super) fn codes(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let codes = self.read_keys(&[CODES], &mut part)?;
-        // A number may follow a code, so that none may begin with another. Those of a talk count only
-        // there, where no other code does.
+        // A code may be followed by a number, so no code may be a prefix of another. In-call codes are a separate
+        // namespace.
         let own = codes.all();
-        // The default yields to the codes that a site already has.
+        // The default Follow Me code yields to the site's existing codes.
         let follow_me =
             (codes.follow_me != FeatureCodes::default().follow_me).then_some(("follow_me", codes.follow_me.as_str()));
         let of_talks = in_call_codes(&codes).map(|(key, _)| key);

@@ -61,7 +61,7 @@ impl SiteReader<'_> {
     }
 }
 
-/// Entries that phones will not get, or cannot call.
+/// Warns about entries that phones will not receive or cannot dial.
 pub(super) fn warnings(site: &Site) -> Vec<String> {
     let mut warnings = phonebook::overflow_warnings(site);
     let contacts = &site.provisioning.contacts;

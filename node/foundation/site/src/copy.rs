@@ -1,4 +1,4 @@
-//! Tables of customers that the exchange copies by itself, as a site file names them.
+//! The `[[copy]]` section: periodic CRM sync of customer data.
 
 use axum::http::Uri;
 use strowger_model::ids::CopyName;
@@ -136,8 +136,7 @@ fn check_url(text: &Located<String>) -> Result<(), OperatorError> {
     Err(invalid_value(text, "a valid URL", next))
 }
 
-/// Checks the name of a file. It must not lead out of the folder for such files: the exchange could be made to
-/// read its own keys.
+/// Rejects path traversal out of the sync directory, which could be used to read the node's own keys.
 fn check_path(text: &Located<String>) -> Result<(), OperatorError> {
     let name = text.value.as_str();
     let leads = name.starts_with('.') || name.contains(['/', '\\']);

@@ -1,4 +1,4 @@
-//! The part of a site file about the country: how numbers are written there.
+//! The tenant's country and numbering plan keys.
 
 use strowger_model::countries;
 use strowger_model::site::Numbering;
@@ -10,7 +10,7 @@ use super::read::invalid_value;
 use super::{bind, emergency};
 
 const CODE_DIGITS_MAX: usize = 8;
-/// Stands for a country that cannot be read.
+/// Placeholder for a country that failed to parse.
 const UNREAD: &str = "?";
 
 pub(super) const COUNTRY: GlobalKey = GlobalKey::text(
@@ -31,7 +31,7 @@ pub(super) const COUNTRY: GlobalKey = GlobalKey::text(
             },
             None => Numbering {
                 country: calling_code(&text).inspect_err(|_| {
-                    // The site is refused. Keys that need a country are not to be told as well.
+                    // The site is rejected anyway; this suppresses follow-on errors from keys that require a country.
                     UNREAD.clone_into(&mut site.numbering.country);
                 })?,
                 area: String::new(),
@@ -82,7 +82,7 @@ pub(super) const INTERNATIONAL_PREFIX: GlobalKey = GlobalKey::bound(
 )
 .since(1);
 
-/// The calling code of a country that the program does not know.
+/// Validates a calling code that is not in the built-in country table.
 fn calling_code(text: &Located<String>) -> Result<String, OperatorError> {
     let is_code = text.value.bytes().all(|byte| byte.is_ascii_digit());
     if !is_code || text.value.len() > CODE_DIGITS_MAX {
@@ -96,7 +96,7 @@ fn calling_code(text: &Located<String>) -> Result<String, OperatorError> {
     Ok(text.value.clone())
 }
 
-/// A code or prefix, such as `example`.
+/// Validates a dialling code or prefix. `example` is shown in the error hint.
 fn digits(text: &Located<String>, example: &str) -> Result<String, OperatorError> {
     let plain = text.value.bytes().all(|byte| byte.is_ascii_digit());
     if !plain || text.value.len() > CODE_DIGITS_MAX {

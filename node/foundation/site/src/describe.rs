@@ -1,5 +1,4 @@
-//! Says in words what a site does, and what it probably lacks. For people who have written a site
-//! file and want to know whether it says what they mean.
+//! Builds a human-readable summary of a site and its likely omissions, so that the author of a site file can review it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +19,7 @@ use strowger_model::site::{
 use super::{campaign, hours, kinds, limit, own_crm, range, standing, words};
 use crate::warnings;
 
-/// Agents named with a queue; the others are counted.
+/// Agents listed by name per queue; the rest are only counted.
 const AGENTS_NAMED: usize = 8;
 
 const DAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
@@ -81,7 +80,7 @@ fn webhook((name, spec): (&WebhookName, &WebhookSpec)) -> String {
     format!("{name}: sends {events} to {url}")
 }
 
-/// A target as a person says it, such as `queue main`.
+/// Formats a target for display, such as `queue main`.
 fn place(target: &Target) -> String {
     match target {
         Target::Outside(number) => format!("external number {number}"),
@@ -169,7 +168,7 @@ fn mailboxes(site: &Site) -> Vec<String> {
     lines
 }
 
-/// The agents of a queue, each with the extension.
+/// The agents of a queue, each with their extension.
 fn agents(site: &Site, queue: &QueueName) -> Vec<String> {
     let serves = |spec: &AgentSpec| spec.queues.contains(queue);
     let agents = site.agents.iter().filter(|(_, spec)| serves(spec));
@@ -214,7 +213,7 @@ fn ring_group(site: &Site, (name, spec): (&GroupName, &RingGroupSpec)) -> String
     let numbers = site.numbers.iter();
     let numbers = numbers.filter(|(_, number)| leads_here(number));
     let numbers = range::collapse(numbers.map(|(number, _)| number.as_str())).join(", ");
-    // The name may look like a number, and is none that phones dial.
+    // A group name may look like a number, but cannot be dialled.
     let dialled = if numbers.is_empty() { "no number".to_owned() } else { format!("dial {numbers}") };
     let members = if spec.outside.is_empty() {
         range::collapse(spec.members.iter().map(Extension::as_str)).join(", ")
@@ -417,7 +416,7 @@ fn outside(site: &Site) -> Vec<String> {
     lines
 }
 
-/// Parts that most sites need and this one lacks.
+/// Settings that most sites need and this one lacks.
 fn missing(site: &Site) -> Vec<String> {
     let mut missing = Vec::new();
     let mut lacks = |is_missing: bool, what: &str| {
@@ -449,7 +448,7 @@ fn missing(site: &Site) -> Vec<String> {
     missing
 }
 
-/// Queues, menus, hours and trunks that have no effect, or less than was probably meant.
+/// Warns about queues, menus, business hours and trunks that are unused or incomplete.
 fn unfinished(site: &Site) -> Vec<String> {
     let mut found = Vec::new();
     let reached = reachable_targets(site);
@@ -496,7 +495,7 @@ fn unfinished(site: &Site) -> Vec<String> {
             found.push(format!("business hours {name} are unused"));
         }
     }
-    // Emergency calls go over any trunk.
+    // Emergency calls can use any trunk.
     let goes_out = |name: &TrunkName| {
         let mut trunks = site.routes.iter().flat_map(|route| &route.trunks);
         !site.emergency.is_empty() || trunks.any(|choice| choice.what == *name)
@@ -540,7 +539,8 @@ fn unused_look_ups(site: &Site) -> Vec<String> {
     unused.collect()
 }
 
-/// Small trunks that a single extension can fill. Where one call fills a trunk, no bound helps.
+/// Warns about trunks that a single extension can saturate. Single-channel trunks are skipped, since no limit would
+/// help.
 fn filled_alone(site: &Site) -> Vec<String> {
     let mut found = Vec::new();
     for (name, trunk) in &site.trunks {
@@ -563,7 +563,7 @@ fn filled_alone(site: &Site) -> Vec<String> {
     found
 }
 
-/// Destinations to which a number, or another destination, leads.
+/// Targets that a number or another target routes to.
 pub(super) fn reachable_targets(site: &Site) -> BTreeSet<String> {
     let mut targets = Vec::new();
     for number in site.numbers.values() {

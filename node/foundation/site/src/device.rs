@@ -1,4 +1,4 @@
-//! Devices with a fixed address, as a site file names them.
+//! SIP URIs of static devices.
 
 use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
@@ -8,15 +8,14 @@ use strowger_platform::toml_reader::Located;
 
 use super::read::invalid_value;
 
-/// The URI of the device of `id`: `{id}` in `contact` stands for it. `place` is that of the key.
+/// Expands `{id}` in `contact` and validates the resulting URI. `location` is the key's source location.
 pub(super) fn expand_contact(contact: &str, id: &str, place: Option<&String>) -> Result<String, OperatorError> {
     let text = Located { value: contact.replace("{id}", id), place: place.cloned().unwrap_or_default() };
     check_uri(&text)?;
     Ok(text.value)
 }
 
-/// Checks the SIP URI of a device. It must have an IP address, so that no name has to be resolved
-/// while a call waits.
+/// Validates a device's SIP URI. It must use an IP address, so that call setup never waits for DNS.
 fn check_uri(text: &Located<String>) -> Result<(), OperatorError> {
     let rest = text.value.strip_prefix("sip:");
     let rest = rest.map(|rest| rest.split_once(';').map_or(rest, |(head, _)| head));

@@ -93,7 +93,7 @@ impl SiteReader<'_> {
         }
         spec.has_default_delays = part.key_location("pause_s").is_none();
         if part.key_location("local_hours").is_none() {
-            // 16 CFR 310.4(c) goes by the callee's local time, whatever the pacing.
+            // 16 CFR 310.4(c) applies in the callee's local time, regardless of the dialer mode.
             spec.dialer.local_hours = !rings_agent_first(spec) || self.read.site.numbering.country == "1";
         }
         let zones = &mut self.read.site.records.callee_zones.0;

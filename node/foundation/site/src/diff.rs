@@ -1,4 +1,4 @@
-//! The difference between two sites, as lines for people, and the things it concerns.
+//! Human-readable diff of two sites, and the objects it affects.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -16,7 +16,7 @@ use super::{
     web, webhook, words, workplace,
 };
 
-/// Lines shown; further ones are only counted.
+/// Maximum diff length; further lines are only counted.
 const LINES_MAX: usize = 400;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -40,7 +40,8 @@ pub fn difference(old: Option<&Site>, new: &Site) -> Difference {
     } else {
         let keys = [tables::TENANT, &[read::CLUSTER]].concat();
         diff.singleton(&format!("tenant {}", new.tenant), &keys, |site| site);
-        // It was put in force by a version that did not know limits, or says only now in which country it is.
+        // Call barring changes implicitly if the old site was applied by a version without limits, or if the country is
+        // newly set.
         let closes = |site: &Site| {
             let has_rules = !site.tariff.numbers.is_empty();
             (has_rules, site.numbering.country.is_empty())
@@ -124,7 +125,7 @@ fn client_fields(spec: &ClientSpec) -> Fields {
     fields
 }
 
-/// Adds the lines for sections that the site keeps in lists: each entry is known by its reason or prefix.
+/// Diffs the sections that are stored as lists, matching entries by reason or prefix.
 fn of_lists(diff: &mut Diff<'_>) {
     let (before, new) = (diff.before, diff.new);
     diff.list("pause", &[centre::PAUSE], |site| &site.pauses, |pause| pause.reason.clone());
@@ -138,7 +139,7 @@ fn of_lists(diff: &mut Diff<'_>) {
     diff.list("rate", &[limit::RATE], |site| &site.tariff.rates, numbers_of);
 }
 
-/// The numbers that a rate is for. Without a beginning they are all that no other rate has.
+/// Labels a rate by its prefix. The rate without a prefix is the default.
 fn numbers_of(rate: &RateSpec) -> String {
     if rate.prefix.is_empty() {
         return "(default)".to_owned();
@@ -156,7 +157,7 @@ fn of_workplaces(diff: &mut Diff<'_>) {
     diff.lines.extend(usual_questions(own, others));
 }
 
-/// Adds the lines for customers and records: what is known of them, and where they come from.
+/// Diffs the CRM sections: schema, segmentation, campaigns and data sources.
 fn of_customers(diff: &mut Diff<'_>) {
     let (before, new) = (diff.before, diff.new);
     let (own, others) = (standing::tiers(before), standing::tiers(new));
@@ -168,7 +169,7 @@ fn of_customers(diff: &mut Diff<'_>) {
     diff.list("value", &[standing::VALUE], |site| &site.standing.values, |value| value.name.clone());
     let name = |segment: &SegmentSpec| segment.name.clone();
     diff.list("segment", &[standing::SEGMENT], |site| &site.standing.segments, name);
-    // The first segment of a customer gives tier and offer.
+    // Order matters: a customer's first segment determines the tier and offer.
     if is_reordered(&before.standing.segments, &new.standing.segments, name) {
         diff.lines.push("~ segments: reordered".to_owned());
     }
@@ -186,7 +187,7 @@ fn is_reordered<V>(old: &[V], new: &[V], name: fn(&V) -> String) -> bool {
     common(old, new) != common(new, old)
 }
 
-/// Further lines: phones that set themselves up and lose extensions with the new site.
+/// Extra diff lines for provisioned phones that lose extensions under the new site.
 pub fn phone_changes<'p>(phones: impl Iterator<Item = &'p PhoneSpec>, new: &Site) -> Vec<String> {
     let line = |phone: &PhoneSpec| {
         let extensions = phone.extensions.iter();
@@ -203,19 +204,19 @@ pub fn phone_changes<'p>(phones: impl Iterator<Item = &'p PhoneSpec>, new: &Site
     shortened(phones.filter_map(line).collect())
 }
 
-/// Further lines: trunks and extensions that stay and get another password. `is_other` says so for
-/// the name under which a password is kept. The passwords themselves are never shown.
+/// Extra diff lines for existing trunks, integrations and extensions whose secret changes. `has_changed` takes the name
+/// under which a secret is stored. The secrets themselves are never shown.
 pub fn password_changes(old: &Site, new: &ParsedSite, is_other: impl Fn(&Extension) -> bool) -> Vec<String> {
     let trunks = new.accounts.keys();
     let trunks = trunks.filter(|name| old.trunks.contains_key(*name));
     let trunks = trunks.filter(|name| is_other(&account_secret(name)));
     let mut lines: Vec<String> = trunks.map(|name| format!("~ password of trunk {name} changed")).collect();
     let look_ups = new.look_ups.keys();
-    // With another address the same secret is sealed anew.
+    // A host change re-seals the secret even if it is unchanged.
     let look_ups = look_ups.filter(|name| old.host_of(name) == new.site.host_of(name));
     let look_ups = look_ups.filter(|name| is_other(&lookup_secret(name)));
     lines.extend(look_ups.map(|name| {
-        // That of a copy, or of a company's own system, has a name that says so.
+        // The secret names of CRM syncs and external CRMs already include their kind.
         let kind = if new.site.look_ups.contains_key(name) { "lookup " } else { "" };
         format!("~ secret of {kind}{name} changed")
     }));
@@ -245,14 +246,14 @@ fn shortened(mut lines: Vec<String>) -> Vec<String> {
 
 type Fields = Vec<(&'static str, String)>;
 
-/// The keys of a section that are shown, with their values.
+/// The displayable keys of a section, with their formatted values.
 fn fields<S: Clone>(keys: &[&[SiteKey<S>]], spec: &S) -> Fields {
     let all = keys.iter().copied().flatten();
     let mut copy = None;
     all.filter_map(|key| Some((key.name, key.format_with(spec, &mut copy)?))).collect()
 }
 
-/// Agents of `site` that `other` has too, in the order of the file.
+/// The agents that `site` shares with `other`, in file order.
 fn order_of_agents<'s>(site: &'s Site, other: &Site) -> Vec<&'s AgentId> {
     let agents = site.agents.iter();
     let mut common: Vec<_> =
@@ -261,7 +262,7 @@ fn order_of_agents<'s>(site: &'s Site, other: &Site) -> Vec<&'s AgentId> {
     common.into_iter().map(|(_, id)| id).collect()
 }
 
-/// The line for usual questions. They are thousands, in a file of their own.
+/// Summarises FAQ changes in one line, since there can be thousands of entries in a separate file.
 fn usual_questions(old: &DesktopSpec, new: &DesktopSpec) -> Option<String> {
     let count = |spec: &DesktopSpec| {
         let file = spec.questions.map(|file| file.count);
@@ -288,7 +289,7 @@ fn accounts(diff: &mut Diff<'_>) {
     }
 }
 
-/// Two sites, and the lines found so far.
+/// The two sites being compared, and the diff lines so far.
 struct Diff<'s> {
     before: &'s Site,
     new: &'s Site,
@@ -359,9 +360,9 @@ impl Diff<'_> {
     }
 }
 
-/// Makes one line of those that say the same about several extensions in a row.
+/// Merges consecutive lines that report the same change for several extensions.
 fn join_extensions(lines: &mut Vec<String>) {
-    // The change and its extensions; without any, a line as it is.
+    // Each change with its extensions; an entry without extensions is a verbatim line.
     let mut joined: Vec<(String, Vec<String>)> = Vec::new();
     for line in lines.drain(..) {
         let change = line.strip_prefix("~ extension ");

@@ -101,7 +101,7 @@ impl Draft {
         Ok(())
     }
 
-    /// The objects of a section, without the keys that name them.
+    /// The objects of a section, without their identifying keys.
     fn objects(&self, section: &Section) -> Result<Objects, OperatorError> {
         let mut objects = self.row_objects(section.name)?;
         let mut entries = document::entries(&self.document, section.name);

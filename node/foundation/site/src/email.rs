@@ -1,4 +1,4 @@
-//! `[[email]]`: mailboxes that are read by IMAP and answered by SMTP.
+//! `[[email]]`: e-mail accounts that receive over IMAP and send over SMTP.
 
 use strowger_model::conversation::{Medium, MessageContent};
 use strowger_model::site::EmailSpec;
@@ -12,7 +12,7 @@ use super::read::{Part, SiteReader, invalid_value, value_error};
 use super::webhook::check_url;
 use super::{bind, words};
 
-/// Each message stores its signature.
+/// Kept small, because the signature is stored with every message.
 const SIGNATURE_BYTES: usize = 4 << 10;
 
 pub(super) const EMAIL: &[AccountKey] = &[
@@ -206,7 +206,7 @@ impl SiteReader<'_> {
             let (what, next) = match (spec.has_secret, is_oauth) {
                 (true, Some(_)) => ("has both a password and a credential", "remove one of them"),
                 (false, Some(false)) => ("has a credential without `token_url`", "use OAuth 2, or `password_file`"),
-                // Its credential may be among the earlier errors.
+                // Its credential may have failed validation; avoid a follow-on error.
                 (false, None) if !self.noted.is_empty() => continue,
                 (false, None) if needs_login => {
                     ("has no login", "add `password_file`, or list it in `applies_to` of a [[credential]]")

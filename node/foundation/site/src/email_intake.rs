@@ -1,4 +1,4 @@
-//! The keys of `[[email]]` that decide what is queued, and where: the start date, history and routing rules.
+//! `[[email]]` intake keys: the start date, history import and routing rules.
 
 use jiff::civil::Date;
 use strowger_model::limits::{LABEL_BYTES, PRIORITY_MAX};
@@ -13,7 +13,7 @@ use super::{bind, words};
 
 type RuleKey = SiteKey<EmailRule>;
 
-/// Patterns in all rules of an account. Every inbound mail is compared with each.
+/// Maximum patterns across all rules of an account, since every inbound e-mail is matched against each.
 const PATTERNS_MAX: usize = 2_000;
 
 pub(super) const START_DATE: AccountKey = AccountKey::custom(
@@ -178,7 +178,8 @@ impl SiteReader<'_> {
         Ok(rules)
     }
 
-    /// An account's DNC list, erasures and storage quota are those of one client.
+    /// Rejects rules that route across clients: an account's DNC list, erasures and storage quota belong to a single
+    /// client.
     pub(super) fn check_email_rules(&self) -> Result<(), OperatorError> {
         let site = &self.read.site;
         for (id, spec) in &site.accounts {

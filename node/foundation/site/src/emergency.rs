@@ -1,5 +1,5 @@
-//! Emergency numbers: those of the tenant's country, and those the site adds. Nothing else may have
-//! them, because phones that dial one reach the emergency service.
+//! Emergency numbers: the built-in ones of the tenant's country, plus those the site adds. They are reserved, since
+//! dialling one always reaches emergency services.
 
 use strowger_dialplan::numbering;
 use strowger_model::pbx::dial_plan::emergency_service;
@@ -13,8 +13,8 @@ use super::{bind, words};
 
 const DIGITS_MAX: usize = 8;
 
-/// Emergency numbers by country calling code, as dialled from fixed lines. If a country has one
-/// number for everything and older ones that still work, the list has all of them.
+/// Emergency numbers by country calling code, as dialled from fixed lines. Legacy numbers that still work are listed
+/// alongside a country's unified number.
 const BY_COUNTRY: &[(&str, &[&str])] = &[
     ("1", &["911"]),
     ("7", &["101", "102", "103", "112"]),
@@ -84,7 +84,7 @@ const BY_COUNTRY: &[(&str, &[&str])] = &[
     ("98", &["110", "115", "125"]),
 ];
 
-/// The emergency numbers of a country by its calling code; none if this table lacks it.
+/// The emergency numbers for a calling code; empty for an unknown country.
 pub fn numbers_for_country(code: &str) -> &'static [&'static str] {
     let found = BY_COUNTRY.iter().find(|(country, _)| *country == code);
     found.map_or(&[], |(_, numbers)| numbers)
@@ -109,7 +109,7 @@ pub(super) const EMERGENCY: GlobalKey = GlobalKey::texts(
 .since(1)
 .display_with(|site| words::list(&site.emergency));
 
-/// Emergency numbers that the house answers itself.
+/// Emergency numbers that are answered internally.
 pub(super) const HERE: GlobalKey = GlobalKey::texts(
     "emergency_here",
     "[\"116117\"]",
@@ -149,8 +149,7 @@ fn unspaced(text: Located<String>) -> Located<String> {
     Located { value: digits.unwrap_or(text.value), place: text.place }
 }
 
-/// Refuses a number of the site that phones cannot reach, because it is an emergency number or looks like
-/// one behind a prefix.
+/// Rejects a number that would be unreachable because it is an emergency number, with or without a dialling prefix.
 pub(super) fn check_conflict(site: &Site, number: &Located<String>) -> Result<(), OperatorError> {
     let Some(service) = emergency_service(site, &number.value) else {
         return Ok(());

@@ -9,7 +9,7 @@ use super::read::{Part, SiteReader, email_address, insert_unique, invalid_value,
 
 type FaxKey = SiteKey<FaxSpec>;
 
-/// The room in the modem's header line.
+/// Maximum text length in the modem's header line.
 const HEADER_MAX: usize = 50;
 
 pub(super) const FAX: &[FaxKey] = &[

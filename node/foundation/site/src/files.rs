@@ -1,4 +1,4 @@
-//! The files that a site names: sounds, tables of extensions, templates for phones.
+//! Files referenced by a site: audio, extension tables and phone templates.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -10,8 +10,8 @@ use strowger_api::{SITE_FILE_KEYS, SITE_LANGUAGES, SITE_SPOKEN, prompt_set_files
 use crate::language;
 use crate::limits;
 
-/// Reads the files that a site's text names. Validation reports a missing file, which is omitted here,
-/// and an oversized one, which is cut one byte past the limit.
+/// Reads the files that the site text references. Missing files are omitted and oversized ones are truncated one byte
+/// past the limit, so that validation reports both.
 pub fn read_referenced(folder: &Path, text: &str) -> BTreeMap<String, Vec<u8>> {
     let mut found = BTreeMap::new();
     for name in files_named(text).into_iter().chain(words(folder, text)) {
@@ -26,7 +26,7 @@ pub fn read_referenced(folder: &Path, text: &str) -> BTreeMap<String, Vec<u8>> {
     found
 }
 
-/// The files in the folders of words that a site's text names.
+/// The files in the prompt directories that the site text references.
 fn words(beside: &Path, text: &str) -> Vec<String> {
     let table = text.parse::<toml::Table>().unwrap_or_default();
     let folders = table.get(SITE_LANGUAGES).map(language::prompt_dirs);
@@ -41,7 +41,7 @@ fn words(beside: &Path, text: &str) -> Vec<String> {
     found
 }
 
-/// The files named in a site's text, as far as it can be parsed.
+/// The paths referenced by the site text; empty if it is not valid TOML.
 fn files_named(text: &str) -> Vec<String> {
     let site = toml::Value::Table(text.parse().unwrap_or_default());
     let mut found = Vec::new();

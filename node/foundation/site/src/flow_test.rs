@@ -1,5 +1,5 @@
-//! Tests of menus and flows in a site file: an imagined caller presses keys, and has to come to the place
-//! that the test names. They run whenever the file is read, so a site with a failing test is refused.
+//! `[[flow_test]]`: IVR tests in which a simulated caller sends DTMF and must reach the expected destination. They run
+//! whenever the site file is parsed, so a site with a failing test is rejected.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,18 +15,18 @@ use crate::walk::{BOT_RESULTS, SimulatedCaller, SimulatedLookup, bot_result, is_
 
 type TestKey = SiteKey<FlowTest>;
 
-/// Steps of the caller that the message about a failing test names.
+/// Maximum number of steps listed in a failure message.
 const STEPS_NAMED: usize = 12;
 
-/// A test as it is written.
+/// A parsed `[[flow_test]]`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct FlowTest {
     begins: Option<Script>,
     ends: String,
     caller: SimulatedCaller,
-    /// The opening hours that are open then.
+    /// The business hours to treat as open.
     open: BTreeSet<HoursName>,
-    /// The values that look-ups find; `None` = they have no answer.
+    /// The mock lookup result; `None` makes every lookup fail.
     found: Option<BTreeMap<String, String>>,
 }
 
@@ -68,7 +68,7 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
                     let next = "use the target at which the call leaves the IVR";
                     return Err(invalid_value(&text, "a destination outside the IVR", next));
                 }
-                // A number outside is compared as a route takes it.
+                // External numbers are compared in the form that routes match.
                 target => target.to_string(),
             };
             Ok(())
@@ -140,8 +140,7 @@ pub(super) const FLOW_TEST: &[TestKey] = &[
 ];
 
 impl SiteReader<'_> {
-    /// Reads `[[flow_test]]`. The tests run only if the site has no mistakes so far, since they could fail
-    /// because of these.
+    /// Reads `[[flow_test]]`. The tests run only if the site has no errors so far, which could cause spurious failures.
     pub(super) fn flow_tests(&mut self, parts: Vec<Part<'_, '_>>) {
         let is_sound = self.noted.is_empty();
         for mut part in parts {
@@ -157,7 +156,7 @@ impl SiteReader<'_> {
         }
     }
 
-    /// Runs a test. Says where the caller comes if that is not the right place.
+    /// Runs a test, and returns the failure message if the caller reaches the wrong destination.
     fn failed(&self, test: FlowTest) -> Option<String> {
         let FlowTest { begins, ends, caller, open, found } = test;
         let is_open = |hours: &HoursName| open.contains(hours);
@@ -227,7 +226,7 @@ steps = [
 [[flow_test]]
 "#;
 
-    /// The message about a site with this test; empty if there is none.
+    /// The error message for a site with this test; empty if it is valid.
     fn told(test: &str) -> String {
         let read = read("site.toml", &format!("{SITE}{test}\n"), &BTreeMap::new());
         read.err().map(|fault| fault.to_string()).unwrap_or_default()

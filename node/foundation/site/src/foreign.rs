@@ -1,10 +1,10 @@
-//! Names that people know from other exchanges, such as Asterisk, FreePBX and FreeSWITCH. The message about
-//! such a key says how it is written here.
+//! Setting names from other PBXs, such as Asterisk, FreePBX and FreeSWITCH. The unknown-key error suggests the Strowger
+//! equivalent.
 
-/// Space-separated names that something has elsewhere, and what to write instead.
+/// Space-separated foreign names, and the hint for them.
 type Row = (&'static str, &'static str);
 
-/// The whole file, as messages name it.
+/// The name of the top level in error messages.
 const FILE: &str = "the site file";
 
 const SECTIONS: &[(&str, &[Row])] = &[
@@ -211,7 +211,7 @@ const ROUTE: &[Row] = &[
     ("add callerid", "use `prepend`, `extensions`, or `caller_id` in the [[trunk]]"),
 ];
 
-/// How something is written here that other exchanges call `key` in such a section.
+/// The hint for a `key` that other PBXs use in this section.
 pub(super) fn equivalent_key(section: &str, key: &str) -> Option<&'static str> {
     let key = key.to_ascii_lowercase();
     let (_, rows) = SECTIONS.iter().find(|(name, _)| *name == section)?;
@@ -226,7 +226,7 @@ mod tests {
     use super::super::{read, reference};
     use super::*;
 
-    /// The keys of each section of the site file, and the sections as keys of the file.
+    /// The keys of each section, with the section names as the top-level keys.
     fn known() -> BTreeMap<String, BTreeSet<String>> {
         let text = reference::reference();
         let mut known: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
@@ -256,7 +256,7 @@ mod tests {
                 assert!(!own.contains(name), "{section} has {name}");
                 assert!(seen.insert((section, name)), "{section} {name} comes twice");
             }
-            // A text in quotes is a key of some section, alone or with a value.
+            // Text in backticks is a key of some section, with or without a value.
             for quoted in ours.split('`').skip(1).step_by(2) {
                 let key = quoted.split(" = ").next().unwrap_or_default();
                 let mut sections = known.values();

@@ -32,7 +32,7 @@ pub(super) const HOLIDAY: &[NameKey] = &[
 
 impl SiteReader<'_> {
     pub(super) fn holidays(&mut self, mut parts: Vec<Part<'_, '_>>) {
-        // Calendars only fill the days that are left.
+        // Read calendars last, so that explicit dates take precedence.
         parts.sort_by_key(|part| part.key_location("file").is_some());
         self.read_sections("holiday", parts, SiteReader::holiday);
     }

@@ -1,9 +1,7 @@
-//! Opening hours of a site file, and the UTC intervals worked out from them, since the log
-//! knows no time zones.
+//! Business hours in the site file. They are converted to UTC intervals, since the Raft log has no time zones.
 //!
-//! Hours are open whenever the local time of their zone lies within a span of that day. A local
-//! time that is skipped by a change of the clock opens nothing; one that occurs twice opens
-//! twice.
+//! A schedule is open whenever the local time in its zone lies within one of that day's spans. A local time skipped by
+//! a DST transition never opens; a repeated one opens twice.
 
 use jiff::tz::TimeZone;
 use strowger_model::ids::HoursName;
@@ -45,7 +43,7 @@ const fn day_of_week<const DAY: usize>(name: &'static str, example: &'static str
     .display_with(|hours| format_spans(&hours.week[DAY]))
 }
 
-/// The language of a number's announcement outside its hours.
+/// The language of a number's after-hours announcement.
 pub(super) const LANGUAGE: NumberKey = NumberKey::text(
     "language",
     "\"en\"",
@@ -59,7 +57,7 @@ pub(super) const LANGUAGE: NumberKey = NumberKey::text(
 .since(1)
 .requires("hours");
 
-/// The place where a number leads outside its hours.
+/// A number's after-hours destination.
 pub(super) const CLOSED: NumberKey = NumberKey::text(
     "closed",
     "\"announcement\"",
@@ -116,7 +114,7 @@ impl SiteReader<'_> {
         known.map_or(Ok(name.clone()), |_| Err(duplicate("hours", &name)))
     }
 
-    /// Refuses opening hours that never open, after the holidays were read.
+    /// Rejects a schedule that is never open. Call it after the holidays are read.
     fn opens(&self, name: &Located<String>) -> Result<(), OperatorError> {
         let spec = self.read.site.hours.get(&HoursName::from(&*name.value));
         let mut days = spec.into_iter().flat_map(|spec| spec.week.iter().chain(spec.holidays.values()));
@@ -135,7 +133,7 @@ impl SiteReader<'_> {
     }
 }
 
-/// Checks that a text names a time zone.
+/// Validates an IANA time zone name.
 pub(super) fn zone_named(text: Located<String>) -> Result<String, OperatorError> {
     match TimeZone::get(&text.value) {
         Ok(_) => Ok(text.value),
@@ -174,7 +172,7 @@ pub(super) fn parse_spans(text: &Located<String>) -> Result<Vec<Span>, OperatorE
     Ok(spans)
 }
 
-/// The minute of a day written as `09:30` or `9:30`; `24:00` is its end.
+/// Parses `09:30` or `9:30` as minutes since midnight; `24:00` is the end of the day.
 fn minute(text: &str) -> Option<u16> {
     let (hour, minute) = text.split_once(':')?;
     let two = |text: &str| {
@@ -186,7 +184,7 @@ fn minute(text: &str) -> Option<u16> {
     (minute < 60 && at <= DAY_MIN).then_some(at)
 }
 
-/// The spans of a day as the site file writes them, or `closed`.
+/// Formats a day's spans in site file syntax, or as `closed`.
 pub fn format_spans(spans: &[Span]) -> String {
     if spans.is_empty() {
         return "closed".to_owned();
@@ -196,7 +194,7 @@ pub fn format_spans(spans: &[Span]) -> String {
     words.collect::<Vec<_>>().join(" ")
 }
 
-/// The holidays of opening hours as the list of changes shows them.
+/// Formats a schedule's holidays for diffs.
 pub(super) fn format_holidays(spec: &HoursSpec) -> String {
     words::list(spec.holidays.iter().map(|(day, spans)| {
         let date = format!("{:04}-{:02}-{:02}", day.year, day.month, day.day);

@@ -1,4 +1,4 @@
-//! Opening hours in the site file and in UTC, across changes of the clock.
+//! Tests for parsing business hours and converting them to UTC across DST transitions.
 
 use std::collections::BTreeMap;
 
@@ -52,7 +52,7 @@ fn a_day_is_worked_out_in_the_zone_of_the_hours() {
         // Holidays, one closed and one open until midnight.
         ("2027-01-04", ""),
         ("2027-01-05", "2027-01-05T09:00-23:00"),
-        // Sundays: a usual one, the one without 02:00 to 03:00, and the one that has it twice.
+        // Sundays: a normal one, the one that skips 02:00 to 03:00, and the one that repeats it.
         ("2027-03-21", "2027-03-21T00:00-04:00"),
         ("2027-03-28", "2027-03-28T00:00-03:00"),
         ("2027-10-31", "2027-10-30T23:00-04:00"),
@@ -81,7 +81,7 @@ fn a_span_opens_whenever_the_clock_shows_it() {
 
 #[test]
 fn the_days_to_come_are_the_days_one_by_one() {
-    // Over both changes of the clock, and a zone whose day begins with a skipped hour.
+    // Covers both DST transitions, and a zone whose day starts with a skipped hour.
     let zones = ["Europe/Berlin", "America/Santiago", "Asia/Kathmandu", "UTC"];
     let spans = "00:00-00:30 01:45-02:30 02:30-03:15 22:00-24:00";
     for zone in zones {

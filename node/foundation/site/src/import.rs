@@ -1,9 +1,8 @@
-//! Adds extensions from a table to the active site configuration.
+//! Imports extensions from a table into the active site configuration.
 //!
-//! An import does not change the site's text: imported extensions are stored in
-//! [`Site::imported`] and stay when another text is applied. If the text defines an extension
-//! too, it belongs to the text; an import may then change its password and nothing else.
-//! Likewise, a `[[mailbox]]` takes over an imported voicemail box.
+//! An import does not change the site text: imported extensions are stored in [`Site::imported`] and survive later
+//! applies. If the text also defines an extension, the text takes precedence, and an import can change only its
+//! password. Likewise, a `[[mailbox]]` overrides an imported voicemail box.
 
 mod follow_me;
 
@@ -31,7 +30,7 @@ pub type ImportedExtensions = BTreeMap<Extension, (ExtensionSpec, Option<Mailbox
 #[derive(Clone, Debug, Default)]
 pub struct Import {
     pub site: Site,
-    /// Passwords by extension, as the file gives them.
+    /// Passwords supplied by the file, by extension.
     pub passwords: BTreeMap<Extension, String>,
     /// The file's other extensions, which keep their password or get a generated one.
     pub passwordless: BTreeSet<Extension>,
@@ -95,7 +94,7 @@ pub fn import(site: &Site, text: &str, sheet: Sheet<'_>, replace: bool) -> Resul
 }
 
 impl Import {
-    /// Leaves out what a cluster below feature level 3 cannot store.
+    /// Drops the settings that a cluster below feature level 3 cannot store.
     pub fn restrict_to_level_2(&mut self) {
         let mut lists = std::mem::take(&mut self.follow_me).into_values().filter_map(|change| change.numbers);
         let mut has_dropped = lists.any(|list| !list.is_empty());
@@ -271,7 +270,7 @@ fn settings(site: &Site, extension: &Extension) -> (ExtensionSpec, Option<Mailbo
     (site.extensions.get(extension).cloned().unwrap_or_default(), mailbox.cloned())
 }
 
-/// The stored site does not record where a voicemail box came from, so the site file has to tell.
+/// The mailboxes that the site text defines. The stored site does not record their origin, so the text is parsed.
 fn defined_mailboxes(text: &str) -> BTreeSet<String> {
     let table = text.parse::<toml::Table>().unwrap_or_default();
     let mut names = BTreeSet::new();
@@ -283,7 +282,7 @@ fn defined_mailboxes(text: &str) -> BTreeSet<String> {
     names
 }
 
-/// What was imported into `site`, whose site file is `text`.
+/// The extensions imported into `site`, whose site file is `text`.
 pub fn imported_extensions(site: &Site, text: &str) -> ImportedExtensions {
     if site.imported.is_empty() {
         return ImportedExtensions::new();
@@ -320,7 +319,7 @@ impl SiteReader<'_> {
     }
 }
 
-/// The agent or number that refers to an extension, as a text.
+/// Describes an object that references the extension, if there is one.
 fn user_of(site: &Site, extension: &Extension) -> Option<String> {
     let agent = site
         .agents
@@ -340,11 +339,10 @@ fn user_of(site: &Site, extension: &Extension) -> Option<String> {
     })
 }
 
-/// Keeps in `site` the extensions that were imported into `current`, unless the text of `site`
-/// defines them.
+/// Adds the previously imported extensions to `site`, unless its text defines them.
 ///
 /// # Errors
-/// A [`OperatorError`] if an imported extension is now a number of the site.
+/// An [`OperatorError`] if an imported extension is now a number of the site.
 pub fn carry_over(site: &mut Site, imported: &ImportedExtensions) -> Result<(), OperatorError> {
     for (extension, (spec, mailbox)) in imported {
         if site.extensions.contains_key(extension) {
@@ -368,7 +366,7 @@ fn number_taken(number: &str) -> OperatorError {
     OperatorError::new(code::SITE_DUPLICATE, what, next)
 }
 
-/// The error if a number of the text is the same as an imported extension.
+/// The error for a `[[number]]` that collides with an imported extension, if it does.
 pub(super) fn check_number(number: &Located<String>, imported: &BTreeSet<Extension>) -> Option<OperatorError> {
     imported
         .contains(&Extension::from(number.value.as_str()))

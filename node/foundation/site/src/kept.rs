@@ -1,7 +1,7 @@
-//! The files that stay with a site, so that it can be applied again when the folder it came from is lost.
+//! Files stored with a site, so that it can be reapplied if its source directory is lost.
 //!
-//! Secrets are not among them. A table of extensions is kept without its passwords, and a file with a secret is not kept
-//! at all: the exchange has these sealed, and takes them when such a file does not come along.
+//! Secrets are excluded: an extension table is stored without its passwords, and secret files are not stored at all.
+//! The cluster holds the secrets encrypted, and substitutes them when such a file is not uploaded.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,28 +14,28 @@ use super::{ParsedSite, language, users};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SecretFile {
-    /// Its path, as it is written in the site.
+    /// The path as written in the site file.
     pub path: String,
     pub of: SecretOwner,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SecretOwner {
-    /// The account at a carrier.
+    /// A carrier account.
     Trunk(TrunkName),
-    /// A look-up, a copied table or a company's own system, by the name under which its secret is kept.
+    /// A lookup, CRM sync, external CRM or other integration, by the name under which its secret is stored.
     LookUp(LookUpName),
     Webhook(WebhookName),
 }
 
 impl SecretOwner {
-    /// True if the secret goes to the same place in both sites: nobody else may be sent one that is stored.
+    /// True if the secret has the same destination in both sites. A stored secret must never be sent to another one.
     pub fn has_same_destination(&self, old: &Site, new: &Site) -> bool {
         match self {
             Self::Trunk(name) => {
                 let place = |site: &Site| {
                     let account = site.trunks.get(name)?.account.clone()?;
-                    // How long a registration holds does not matter.
+                    // The registration expiry is irrelevant.
                     Some(Account { expires_s: 0, ..account })
                 };
                 place(old) == place(new)
@@ -49,8 +49,8 @@ impl SecretOwner {
     }
 }
 
-/// The files with secrets that a site's text names, as far as it can be parsed. Files that it names for something else
-/// as well are not among them: a stored secret must not come out as a template or table.
+/// The secret files that the site text references; empty if it is not valid TOML. Files that are also referenced for
+/// another purpose are excluded, so that a stored secret cannot leak as a template or table.
 pub fn secret_files(text: &str) -> Vec<SecretFile> {
     let Ok(table) = text.parse::<toml::Table>() else {
         return Vec::new();
@@ -110,7 +110,7 @@ pub fn secret_files(text: &str) -> Vec<SecretFile> {
     found
 }
 
-/// Keeps the files with the site that it names. Its sounds are kept already.
+/// Stores the referenced files with the site. Audio files are already stored.
 pub(super) fn store_attachments(read: &mut ParsedSite, attachments: &BTreeMap<String, Vec<u8>>) {
     let Ok(table) = read.text.parse::<toml::Table>() else {
         return;
@@ -142,7 +142,7 @@ pub(super) fn store_attachments(read: &mut ParsedSite, attachments: &BTreeMap<St
     }
 }
 
-/// True for a file that belongs to one of these folders of words. Other files there may be secret.
+/// True for a prompt set file in one of these directories. Other files there may be secret.
 fn is_word(path: &str, folders: &[&str]) -> bool {
     folders.iter().any(|folder| {
         let rest = path.strip_prefix(*folder);
@@ -197,7 +197,7 @@ password_file = "telco.secret"
         let words = SITE.replace("telco.secret", "french/rules");
         let words = format!("{words}[[language]]\nname = \"fr\"\nwords = \"french\"\n");
         assert!(secret_files(&words).is_empty(), "so would its rules");
-        // The exchange puts in the secret that it has.
+        // The cluster substitutes the stored secret.
         kept.insert(secrets[0].path.clone(), b"s3cret".to_vec());
         let again = read("site.toml", SITE, &kept).expect("valid");
         assert!(again.site == first.site, "nothing has changed");

@@ -1,6 +1,6 @@
-//! The keys of a site file. Each stands once, in the table of its section: name, example, meaning, and
-//! the field of the site that it sets. From these tables come the reader, the checks that every section
-//! has in common, the list of changes, and `docs/reference/site-file.md`.
+//! Site file key declarations. Each key is declared once, in its section's table, with its name, example, description
+//! and the field it sets. The tables drive the parser, the common section checks, diffs and
+//! `docs/reference/site-file.md`.
 
 use std::ops::RangeInclusive;
 
@@ -29,15 +29,15 @@ pub(super) struct SiteKey<S: 'static> {
     pub(super) name: &'static str,
     /// The feature level of the release that introduced it.
     pub(super) level: u32,
-    /// A value as it is written.
+    /// An example value in TOML syntax.
     pub(super) example: &'static str,
     pub(super) meaning: &'static str,
     value: Value<S>,
     shown: Option<fn(&S) -> String>,
     pub(super) needed: bool,
-    /// Another key, without which this one has no meaning.
+    /// Another key that must be set if this one is.
     needs: Option<&'static str>,
-    /// Another key: exactly one of the two must be written. That one may stand instead of a third.
+    /// A mutually exclusive key: exactly one of the two must be set. Alternatives can be chained.
     pub(super) instead_of: Option<&'static str>,
 }
 
@@ -45,7 +45,7 @@ pub(super) struct SiteKey<S: 'static> {
 pub(super) struct NeedsLevel<S: 'static>(SiteKey<S>);
 
 impl<S> NeedsLevel<S> {
-    /// A new key takes the open level, as a literal.
+    /// Sets the feature level. A new key uses the currently open level, as a literal.
     pub(super) const fn since(mut self, level: u32) -> SiteKey<S> {
         self.0.level = level;
         self.0
@@ -61,22 +61,22 @@ pub struct NewestKey {
     pub place: String,
 }
 
-/// Checks a value of kind `V` and puts it into an `S`.
+/// Validates a value of type `V` and stores it in an `S`.
 type Read<S, V> = fn(&mut SiteReader<'_>, &mut S, V) -> Result<(), OperatorError>;
 
 enum Value<S: 'static> {
-    /// Not read by [`fill`]: the section reads it itself, such as `name`.
+    /// Skipped by [`read_into`]; the section's own reader handles it, as for `name`.
     Apart,
-    /// A whole number, multiplied by the second value.
+    /// An integer within the range, multiplied by the scale factor.
     Number(RangeInclusive<u64>, u64, fn(&mut S) -> &mut dyn NumberField),
     Flag(fn(&mut S) -> &mut bool),
     Word(fn(&mut S) -> &mut dyn EnumField),
-    /// The file of a sound, or a text that is spoken.
+    /// An audio file or TTS text.
     Sound(fn(&mut S) -> &mut Option<BlobId>),
     Bound(fn(&mut S) -> Binding<'_>),
     Text(Read<S, Located<String>>),
     Texts(Read<S, Vec<Located<String>>>),
-    /// Read together with other keys, or of another form.
+    /// Read together with other keys, or of a type not covered above.
     Own(fn(&mut SiteReader<'_>, &mut S, &mut Part<'_, '_>) -> Result<(), OperatorError>),
 }
 
@@ -126,7 +126,7 @@ impl<N: NumberField + Default> NumberField for Option<N> {
 }
 
 pub(super) trait EnumField {
-    /// The words that may be written, in the order documents list them.
+    /// The accepted values, in documentation order.
     fn all(&self) -> Vec<&'static str>;
     fn set(&mut self, word: &str);
     fn get(&self) -> Option<&'static str>;
@@ -161,7 +161,7 @@ macro_rules! words {
     )*};
 }
 
-// A new kind of words needs `ALL` and `as_str`, and a place here.
+// A new enum needs `ALL`, `as_str` and an entry here.
 words!(
     DiallingMode,
     FailedTransfer,
@@ -209,8 +209,7 @@ impl<S> SiteKey<S> {
         })
     }
 
-    /// A key that is read apart from the others: by the function of its section, such as
-    /// `SiteReader::ring_group`, and not by [`fill`].
+    /// A key that its section's own reader handles, such as `SiteReader::ring_group`, instead of [`read_into`].
     pub(super) const fn manual(name: &'static str, example: &'static str, meaning: &'static str) -> NeedsLevel<S> {
         Self::declare(name, example, meaning, Value::Apart)
     }
@@ -254,8 +253,7 @@ impl<S> SiteKey<S> {
         Self::declare(name, example, meaning, Value::Word(field))
     }
 
-    /// A sound: its file, or a text that is spoken. Commands send the file if the key stands in
-    /// [`SITE_FILE_KEYS`].
+    /// An audio file or TTS text. The CLI uploads the file only if the key is listed in [`SITE_FILE_KEYS`].
     pub(super) const fn audio(
         name: &'static str,
         example: &'static str,
@@ -294,7 +292,7 @@ impl<S> SiteKey<S> {
         Self::declare(name, example, meaning, Value::Texts(read))
     }
 
-    /// A value that `read` takes from the section.
+    /// A value that `read` extracts from the section itself.
     pub(super) const fn custom(
         name: &'static str,
         example: &'static str,
@@ -304,8 +302,8 @@ impl<S> SiteKey<S> {
         Self::declare(name, example, meaning, Value::Own(read))
     }
 
-    /// How the list of changes shows the value. Numbers, flags, words, sounds and bound fields are shown
-    /// without this function; other values are not.
+    /// Sets how diffs format the value. Numbers, flags, enums, audio and bound fields have a default format; other
+    /// values are omitted without one.
     pub(super) const fn display_with(mut self, shown: fn(&S) -> String) -> Self {
         self.shown = Some(shown);
         self
@@ -321,7 +319,7 @@ impl<S> SiteKey<S> {
         self
     }
 
-    /// Either it or the key `other` is written.
+    /// Exactly one of this key and `other` must be set.
     pub(super) const fn alternative_to(mut self, other: &'static str) -> Self {
         self.instead_of = Some(other);
         self
@@ -371,12 +369,12 @@ impl<S> SiteKey<S> {
 }
 
 impl<S: Clone> SiteKey<S> {
-    /// The value as the list of changes shows it.
+    /// Formats the value for diffs.
     pub(super) fn format_value(&self, spec: &S) -> Option<String> {
         self.format_with(spec, &mut None)
     }
 
-    /// As [`Self::format_value`]. The accessors need `&mut S`, so the keys of one `spec` share a `copy`.
+    /// Like [`Self::format_value`]. The accessors need `&mut S`, so the keys of one `spec` share a `scratch` clone.
     pub(super) fn format_with(&self, spec: &S, copy: &mut Option<S>) -> Option<String> {
         if let Some(shown) = self.shown {
             return Some(shown(spec));
@@ -395,7 +393,7 @@ impl<S: Clone> SiteKey<S> {
         }
     }
 
-    /// The values that can be written, in words: their kind, unit and range. `spec` may be any.
+    /// Describes the accepted values: type, unit and range. Any `spec` will do.
     pub(super) fn describe_type(&self, spec: &S) -> String {
         match &self.value {
             Value::Number(range, ..) => {
@@ -415,7 +413,7 @@ impl<S: Clone> SiteKey<S> {
             | Value::Texts(_)
             | Value::Own(_) => {}
         }
-        // Other values are told by the example: a test reads it, and refuses one of another kind.
+        // Other types are inferred from the example. A test parses the examples, so one of the wrong type fails.
         let is_sound = self.example.contains(".wav") || self.example.contains(SITE_SPOKEN);
         let form = match self.example.as_bytes() {
             [b'"' | b'\'', ..] if !SITE_FILE_KEYS.contains(&self.name) => "string",
@@ -431,15 +429,15 @@ impl<S: Clone> SiteKey<S> {
     }
 }
 
-/// The unit of a number, which its key ends in.
+/// The unit of a numeric key, derived from its suffix.
 fn unit(name: &str) -> &'static str {
     let units = [("_s", "seconds"), ("_ms", "milliseconds"), ("_days", "days"), ("_percent", "percent")];
     let own = units.iter().find(|(end, _)| name.ends_with(end));
     own.map_or("number", |(_, unit)| unit)
 }
 
-/// The keys of a part of a value, such as a field in `fields`, that differ from what holds unless they are
-/// written. Each has its value behind it.
+/// The keys of a nested value, such as an entry of `fields`, that differ from their defaults, each formatted as `key
+/// value`.
 pub(super) fn non_default_values<S: Clone + Default>(keys: &[SiteKey<S>], part: &S) -> Vec<String> {
     let usual = S::default();
     let mut told = Vec::new();
@@ -451,7 +449,7 @@ pub(super) fn non_default_values<S: Clone + Default>(keys: &[SiteKey<S>], part: 
     told
 }
 
-/// Checks which keys a section has: none unknown, none missing, none without the one it needs.
+/// Checks a section for unknown keys, missing keys and unmet dependencies.
 pub(super) fn check<S>(
     keys: &[&[SiteKey<S>]],
     reading: &mut SiteReader<'_>,
@@ -460,8 +458,8 @@ pub(super) fn check<S>(
     misused(keys, reading, part).into_iter().next().map_or(Ok(()), Err)
 }
 
-/// The part of a [`SiteKey`] that tells whether it is used rightly. It has no type parameter, so
-/// the checks are compiled once, and not for each kind of section.
+/// The presence constraints of a [`SiteKey`]. It is not generic, so the checks are compiled once rather than per
+/// section type.
 struct Rule {
     level: u32,
     name: &'static str,
@@ -471,7 +469,7 @@ struct Rule {
     instead_of: Option<&'static str>,
 }
 
-/// The keys of which one must be written, if this is the last of them.
+/// The whole chain of alternatives if `last` ends one; otherwise just `last`.
 fn choices(all: &[Rule], last: &Rule) -> Vec<&'static str> {
     let mut choices = vec![last.name];
     if last.instead_of.is_none() || all.iter().any(|key| key.instead_of == Some(last.name)) {
@@ -497,7 +495,7 @@ fn rules<S>(keys: &[&[SiteKey<S>]]) -> Vec<Rule> {
     rules.collect()
 }
 
-/// The other keys of which one must be written if `name` is not; none if nothing has to stand in its place.
+/// The alternatives to the key `name`; empty if it has none.
 pub(super) fn alternatives<S>(keys: &[&[SiteKey<S>]], name: &'static str) -> Vec<&'static str> {
     let rules = rules(keys);
     let mut all = rules.iter().map(|last| choices(&rules, last));
@@ -506,7 +504,7 @@ pub(super) fn alternatives<S>(keys: &[&[SiteKey<S>]], name: &'static str) -> Vec
     others.filter(|other| *other != name).collect()
 }
 
-/// All mistakes that [`check`] looks for. Also notes the newest key.
+/// All errors that [`check`] looks for. Also records the newest key.
 fn misused<S>(keys: &[&[SiteKey<S>]], reading: &mut SiteReader<'_>, part: &mut Part<'_, '_>) -> Vec<OperatorError> {
     let rules = rules(keys);
     note_newest(&rules, part, &mut reading.read.newest_key);
@@ -559,8 +557,8 @@ fn broken(all: &[Rule], part: &mut Part<'_, '_>) -> Vec<OperatorError> {
     found
 }
 
-/// Checks a section as [`check`] does and reads its keys into `spec`, in the order of the table.
-/// All mistakes are noted, and the first one is returned.
+/// Checks a section like [`check`], and reads its keys into `spec` in table order. Records all errors and returns the
+/// first.
 pub(super) fn fill<S>(
     keys: &[&[SiteKey<S>]],
     reading: &mut SiteReader<'_>,
@@ -582,7 +580,7 @@ pub(super) fn fill<S>(
 }
 
 impl SiteReader<'_> {
-    /// Reads a section into its default spec, as [`fill`] does.
+    /// Reads a section into its default spec, as [`read_into`] does.
     pub(super) fn read_keys<S: Default>(
         &mut self,
         keys: &[&[SiteKey<S>]],
@@ -601,7 +599,7 @@ impl SiteReader<'_> {
     }
 }
 
-/// The one of `all` that a text names.
+/// Parses `text` as one of the variants in `all`.
 pub(super) fn one_of<T: Copy>(
     text: &Located<String>,
     wanted: &str,

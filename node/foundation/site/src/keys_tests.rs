@@ -1,5 +1,5 @@
-//! Tests of all keys together: operators are told when one changes, commands send the files that they name, and examples
-//! can be copied.
+//! Tests across all keys: diffs report every change, the CLI uploads referenced files, and documented examples are
+//! valid.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,8 +10,8 @@ use super::read;
 use super::reference::reference;
 use super::reference::tests::{example, files};
 
-/// Leaves out each key and each section of the examples once. If the site is another one then, `site apply --dry-run`
-/// has to say so.
+/// Removes each key and section of the example site in turn. If that changes the site, `site apply --dry-run` must
+/// report it.
 #[test]
 fn no_key_changes_the_site_without_a_word() {
     let (text, files) = (example(), files());
@@ -34,17 +34,17 @@ fn no_key_changes_the_site_without_a_word() {
         };
         let mut others = lines.clone();
         others.drain(first..first + length);
-        // Many cannot be left out, because the site needs them or names them elsewhere.
+        // Many cannot be removed, because they are required or referenced elsewhere.
         let Ok(mut other) = site(&others) else {
             continue;
         };
         if line.starts_with("[[language]]") {
-            // No text is in that language, so all that changes is which files are kept.
+            // Nothing uses that language, so only the stored files change.
             (other.blobs, other.files) = (whole.blobs.clone(), whole.files.clone());
         }
         if other != whole {
             let mut changes = difference(Some(&whole), &other).lines;
-            // The example may be what holds without the key. Then another number has to be told.
+            // The example may equal the default. In that case, an adjacent number must show up in the diff.
             let number = line.split_once(" = ").and_then(|(key, number)| {
                 let number: u64 = number.parse().ok()?;
                 Some([number + 1, number - 1].map(|number| format!("{key} = {number}")))
@@ -66,7 +66,7 @@ fn no_key_changes_the_site_without_a_word() {
     assert!(told > 50, "only {told} of the examples can be left out");
 }
 
-/// The examples of mailboxes and of numbers that people outside see can be copied into a new site as they are.
+/// The voicemail and caller ID examples can be copied verbatim into a new site.
 #[test]
 fn examples_on_the_pages_fit_into_a_new_site() {
     let docs = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs");
@@ -83,7 +83,7 @@ fn examples_on_the_pages_fit_into_a_new_site() {
     }
 }
 
-/// `strowger site apply` finds the files to send by their keys.
+/// `strowger site apply` finds the files to upload by their keys.
 #[test]
 fn commands_know_the_keys_that_name_files() {
     let (text, files) = (example(), files());

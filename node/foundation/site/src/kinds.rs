@@ -1,4 +1,4 @@
-//! Fields of customers, and kinds of record with their fields, as a site file declares them.
+//! The `[[field]]` and `[[kind]]` sections: custom customer fields and record kinds.
 
 use strowger_api::customer_column;
 use strowger_model::crm::formula::is_reserved_word;
@@ -20,10 +20,10 @@ use crate::limits;
 type FieldKey = SiteKey<FieldSpec>;
 type KindKey = SiteKey<KindSpec>;
 
-/// Things of every exchange, which no kind of record can be named like.
+/// Built-in entity names, which a record kind cannot use.
 const THINGS: [&str; 4] = ["customer", "contact", "case", "task"];
 
-/// The forms that need no further word.
+/// Field types that take no parameter.
 static PLAIN: [FieldType; 7] = [
     FieldType::Text,
     FieldType::Number,
@@ -54,7 +54,7 @@ pub(super) const FIELD: &[FieldKey] = &[
         "field type: `text`, `number`, `money`, `date`, `yes` (boolean), `choice`, `phone`, \
          `email`, or `link:KIND` for the ID of a record of that type",
         |reading, field, text| {
-            // If it cannot be read, `choices` is not to be told as well.
+            // If the type is invalid, this suppresses a follow-on error for `choices`.
             field.form = FieldType::Choice(Vec::new());
             field.form = form(reading, &text)?;
             Ok(())
@@ -137,7 +137,7 @@ pub(super) fn title(text: Located<String>) -> Result<String, OperatorError> {
     display_text(text, "a title", limits::NAME_LETTERS_MAX)
 }
 
-/// A single trimmed line of at most `most` characters.
+/// Validates a single trimmed line of at most `max` characters.
 pub(super) fn display_text(text: Located<String>, wanted: &str, most: usize) -> Result<String, OperatorError> {
     let fits = (1..=most).contains(&text.value.chars().count());
     if fits && text.value.trim() == text.value && !text.value.contains(char::is_control) {
@@ -182,7 +182,7 @@ fn choices_of(form: &FieldType) -> &[String] {
     if let FieldType::Choice(words) = form { words } else { &[] }
 }
 
-/// A form as people write it in a site.
+/// Formats a field type in site file syntax.
 fn form_words(form: &FieldType) -> String {
     match form {
         FieldType::Link(kind) => format!("link:{kind}"),
@@ -190,7 +190,7 @@ fn form_words(form: &FieldType) -> String {
     }
 }
 
-/// A field of a record or case as the list of changes shows it, with all that is written about it.
+/// Formats a record or case field for diffs, with all its non-default keys.
 pub(super) fn format_field(field: &FieldSpec) -> String {
     let mut own = field.clone();
     if own.title == own.name {
@@ -209,7 +209,7 @@ fn field_words(field: &FieldSpec) -> String {
     }
 }
 
-/// A name that formulas can use.
+/// Reads `name`, which must be a valid formula identifier.
 pub(super) fn identifier(part: &mut Part<'_, '_>) -> Result<Located<String>, OperatorError> {
     let name = read_name(part, "name")?;
     let is_letter = |one: char| one.is_alphanumeric() || one == '_';
@@ -265,7 +265,7 @@ impl SiteReader<'_> {
         let (name, field) = self.field_spec(&mut part, &customer::OWN_FIELDS)?;
         let meant = customer_column(&name.value);
         if meant != name.value {
-            // A file would never fill it.
+            // An import would never populate it.
             let wanted = format!("allowed as a field name: imports treat it as `{meant}`");
             let next = format!("use name = \"{meant}\", or another name");
             return Err(invalid_value(&name, &wanted, &next));
@@ -316,8 +316,7 @@ impl SiteReader<'_> {
         Ok(fields)
     }
 
-    /// Reads a field, and where its name stands. `own` has those that are there without it: their values have forms
-    /// already.
+    /// Reads a field, and its name with source location. `built_in` lists the predefined fields, whose types are fixed.
     pub(super) fn field_spec(
         &mut self,
         part: &mut Part<'_, '_>,
@@ -352,7 +351,7 @@ pub(super) fn check_field_count(fields: &[FieldSpec], name: &Located<String>) ->
     Err(too_many("fields", limits::FIELDS_MAX, &name.place))
 }
 
-/// The fields of customers and the kinds of record that a site declares, for people.
+/// Human-readable summary lines for the declared customer fields, record kinds and case types.
 pub(super) fn describe(site: &Site) -> Vec<String> {
     let all = |fields: &[FieldSpec]| -> String {
         let fields: Vec<String> = fields.iter().map(field_words).collect();

@@ -15,9 +15,9 @@ use super::read::{
 };
 use super::{bind, words};
 
-/// The length of an owner or process step, which alarms and table cells show.
+/// Maximum length of an owner or process step, which appear in alarms and table cells.
 const LABEL_CHARS: usize = 60;
-/// Entries of `email`, `process` and `drivers`.
+/// Maximum entries in `email`, `process` and `drivers`.
 const LIST_MAX: usize = 20;
 
 type TargetKey = SiteKey<TargetSpec>;

@@ -1,6 +1,6 @@
-//! Languages in which the values of texts are said: the folders of words that a site names, and those of the program.
+//! Prompt sets for speaking TTS variables: the built-in ones and those in a site's `[[language]]` directories.
 //!
-//! A word that has no recording in its folder is spoken when the site is applied, in the voice of the text that needs it.
+//! A word without a recording is synthesised when the site is applied, in the voice of the text that needs it.
 
 use std::collections::BTreeMap;
 use std::path::{Component, Path};
@@ -41,11 +41,11 @@ pub(super) const LANGUAGE: &[NameKey] = &[
     ).since(2),
 ];
 
-/// The meaning of the `language` keys.
+/// The description shared by all `language` keys.
 pub(super) const MEANING: &str = "system prompt language: `en`, `zh`, `de` or a `[[language]]`";
 
 pub(super) struct PromptSetSource {
-    /// The folder, as the site names it; `None` for one of the program.
+    /// The directory as written in the site file; `None` for a built-in prompt set.
     path: Option<String>,
     voice: Option<String>,
     rules: String,
@@ -66,7 +66,7 @@ impl PromptSetSource {
     }
 }
 
-/// The languages that have words without a site. Those with recordings in the program are not among them.
+/// The built-in prompt sets, excluding languages that ship with recordings.
 pub(super) fn built_in_prompt_sets() -> BTreeMap<String, Rc<PromptSetSource>> {
     let folders = lexicon::FOLDERS.into_iter();
     let others = folders.filter(|(code, _)| Language::parse(code).is_none());
@@ -105,7 +105,7 @@ impl SiteReader<'_> {
             path: Some(folder.value),
         };
         PromptSet::parse(&words.folder()).map_err(|why| words.fault(&why))?;
-        // Voices for Chinese begin with `cmn` or `zh`, and have the same words.
+        // Chinese voice names start with `cmn` or `zh`, and share one prompt set.
         let voice = Utterance { voice: name.value.clone(), text: String::new() };
         let code = voice.language_code().to_owned();
         let known = self.languages.insert(code, Rc::new(words));
@@ -115,7 +115,7 @@ impl SiteReader<'_> {
         Ok(())
     }
 
-    /// The text of a file in a folder of words. Only `said` may be missing.
+    /// Reads a file from a language directory. Only `said` is optional.
     fn word_file(&self, folder: &Located<String>, name: &str) -> Result<String, OperatorError> {
         let path = folder.with_value(format!("{}/{name}", folder.value));
         if name == "said" && !self.attachments.contains_key(&path.value) {
@@ -136,7 +136,8 @@ impl SiteReader<'_> {
         Ok(text.to_owned())
     }
 
-    /// Prepares the words for values of this kind in the language of an utterance. False if there are none.
+    /// Prepares the prompts for values of this kind in the utterance's language. Returns false if the language has no
+    /// prompt set.
     pub(super) fn prepare_value_prompts(
         &mut self,
         utterance: &Utterance,
@@ -152,7 +153,7 @@ impl SiteReader<'_> {
         }
         let lexicon = PromptSet::parse(&own.folder()).map_err(|why| own.fault(&why))?;
         let mut needed = lexicon.required_words(kind).map_err(|why| own.fault(&why))?;
-        // It is heard instead of a value that only a voice could read, if that is too slow.
+        // Fallback prompt for a value that needs live TTS, played if synthesis is too slow.
         needed.extend(lexicon.text(NOT_SPOKEN).map(|text| (NOT_SPOKEN, text)));
         self.add_words((code, &own), needed, (utterance, place))?;
         self.worded.push((code.to_owned(), kind));
@@ -178,7 +179,7 @@ impl SiteReader<'_> {
         Ok(language)
     }
 
-    /// Adds words to the site, unless it has them.
+    /// Adds the missing prompts to the site's prompt set.
     fn add_words(
         &mut self,
         (code, own): (&str, &Rc<PromptSetSource>),
@@ -199,7 +200,7 @@ impl SiteReader<'_> {
         Ok(())
     }
 
-    /// The sound of a word: its recording, or else the voice of the text that needs it.
+    /// The audio for a word: its recording, or else TTS in the voice of the text that needs it.
     fn word(
         &mut self,
         own: &PromptSetSource,
@@ -217,14 +218,14 @@ impl SiteReader<'_> {
     }
 }
 
-/// The folders of words that the `[[language]]` of a site's text name.
+/// The directories referenced by the `[[language]]` sections.
 pub(super) fn prompt_dirs(languages: &toml::Value) -> Vec<&str> {
     let entries = languages.as_array().into_iter().flatten();
     let folders = entries.filter_map(|entry| entry.get("words")?.as_str());
     folders.collect()
 }
 
-/// A hash of the words of a site in one language, with their rules.
+/// Hashes a prompt set, including its rules.
 pub(super) fn content_hash(own: &CustomPromptSet) -> BlobId {
     let mut hash = blake3::Hasher::new();
     hash.update(own.rules.as_bytes());
@@ -282,7 +283,7 @@ steps = [
         read("site.toml", &format!("{site}{own}"), &files)
     }
 
-    /// The text of the flow, and how a caller with this value hears it.
+    /// The flow's text, and its rendering for this value.
     fn heard(site: &Site, value: &str) -> (TextSpec, String) {
         let step = site.flows.values().next().map(|flow| &flow.steps[1]);
         let Some(FlowStep::Play(prompt)) = step else {

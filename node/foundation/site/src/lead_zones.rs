@@ -63,7 +63,7 @@ pub struct LeadZones {
 }
 
 impl LeadZones {
-    /// A lead's sorted TZ rules, and a warning for each unusable value. `is_nanp` says that its country code is 1;
+    /// A lead's sorted TZ rules, and a warning for each unusable value. `is_nanp` means that its country code is 1;
     /// elsewhere, `WA` and `CST` mean other places.
     pub fn resolve(
         &mut self,

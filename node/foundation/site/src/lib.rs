@@ -1,8 +1,8 @@
-//! The site file: turns TOML, and the files it names, into a validated [`Site`], which can be applied
-//! without further checks.
+//! The site file: parses TOML, and the files it references, into a validated [`Site`] that can be applied without
+//! further checks.
 //!
-//! Every error names file and line. Passwords leave this module only in [`ParsedSite`]. Nothing
-//! here seals, stores or applies anything. Texts are spoken by what the caller gives ([`read_with_tts`]).
+//! Every error gives its file and line. Passwords leave this crate only in [`ParsedSite`]. Nothing here encrypts,
+//! stores or applies anything. The caller supplies the TTS engine ([`read_with_tts`]).
 
 mod account;
 mod bind;
@@ -123,20 +123,20 @@ pub struct ParsedSite {
     /// The validated site.
     pub site: Site,
     pub text: String,
-    /// Passwords named by CSV files.
+    /// Extension passwords from CSV files.
     pub passwords: BTreeMap<Extension, String>,
-    /// Passwords of accounts at carriers, by trunk.
+    /// Carrier account passwords, by trunk.
     pub accounts: BTreeMap<TrunkName, String>,
-    /// Secrets for the hosts where the exchange looks something up, or copies it.
+    /// Secrets for lookup and CRM sync hosts.
     pub look_ups: BTreeMap<LookUpName, String>,
-    /// Secrets with which events are signed.
+    /// Webhook signing secrets.
     pub webhooks: BTreeMap<WebhookName, String>,
     /// Extensions that need a generated password, unless they have a secret already.
     pub generated: BTreeSet<Extension>,
     /// Warnings about keys and table columns that are accepted but have no effect.
     pub ineffective: Vec<String>,
     pub newest_key: Option<NewestKey>,
-    /// Sound files by content.
+    /// Audio files by content hash.
     pub blobs: BTreeMap<BlobId, Vec<u8>>,
 }
 
@@ -153,8 +153,7 @@ pub fn read(file: &str, text: &str, attachments: &BTreeMap<String, Vec<u8>>) -> 
     read_with_imports(file, text, attachments, &BTreeMap::new())
 }
 
-/// Like [`read`], for an exchange that has these imported extensions: they stay, and the text
-/// may refer to them.
+/// Like [`read`], for a cluster with these imported extensions. They are retained, and the text may refer to them.
 pub fn read_with_imports(
     file: &str,
     text: &str,
@@ -164,7 +163,7 @@ pub fn read_with_imports(
     read_collecting_errors(file, text, attachments, imported).map_err(|mistakes| *mistakes.first)
 }
 
-/// Like [`read_with_imports`], but tells every mistake.
+/// Like [`read_with_imports`], but returns all errors.
 pub fn read_collecting_errors(
     file: &str,
     text: &str,
@@ -174,8 +173,8 @@ pub fn read_collecting_errors(
     read_with_tts(file, text, attachments, imported, &StubSynthesizer)
 }
 
-/// Like [`read_collecting_errors`], for a site that callers will hear: its texts are spoken. The other functions give
-/// them a sound that stands for it.
+/// Like [`read_collecting_errors`], but renders the site's texts with real TTS. The other functions substitute
+/// placeholder audio.
 pub fn read_with_tts(
     file: &str,
     text: &str,

@@ -1,5 +1,4 @@
-//! Limits of calls outside: keys that extensions, client companies and trunks have in common, prices, and
-//! the numbers that are closed unless the site opens them.
+//! Outbound call limits: the keys shared by extensions, clients and trunks, rates, and default call barring.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -21,15 +20,14 @@ use super::{bind, describe, premium, range, words};
 
 const COUNT_MAX: u64 = 1_000_000_000;
 const BEGINNING_DIGITS_MAX: usize = 20;
-/// Digits of an amount of money before its point, and behind it.
+/// Maximum integer and fractional digits of an amount of money.
 const AMOUNT_DIGITS: (usize, usize) = (9, 6);
-/// The changes of a clock are worked out from 2020 to 2060, s since 1970.
+/// UTC offset transitions are precomputed for 2020 to 2060, given in seconds since 1970.
 const CLOCK_S: (i64, i64) = (1_577_836_800, 2_840_140_800);
-/// Dialled before a country code in North America. In a site without a country, all numbers that begin so are
-/// closed, beside those with `+` and `00`.
+/// The North American international prefix. A site without a country bars it, along with `+` and `00`.
 const ABROAD_IN_AMERICA: &str = "011";
 
-/// The keys in common, behind those that only this section has.
+/// Appends the shared limit keys to a section's own keys.
 macro_rules! limit_keys {
     ($spec:ty: $($own:expr),*) => {
         &[
@@ -149,7 +147,7 @@ pub(super) const TRUNK: &[TrunkKey] = limit_keys!(TrunkSpec:
     .display_with(|trunk| most(trunk.limits.calls))
 );
 
-/// Keys of `[tenant]`, read after those that say how numbers are dialled.
+/// Keys of `[tenant]`, read after the numbering plan keys.
 pub(super) const TENANT: &[GlobalKey] = &[
     GlobalKey::text("currency", "\"CNY\"", "three-letter currency code for all prices and limits", |_, site, text| {
         if text.value.len() != 3 || !text.value.bytes().all(|one| one.is_ascii_uppercase()) {
@@ -223,14 +221,14 @@ fn most(limit: Option<impl Display>) -> String {
     limit.map_or_else(|| "no limit".to_owned(), |limit| limit.to_string())
 }
 
-/// An amount in millionths, as people write it.
+/// Formats an amount in millionths as a decimal.
 pub fn format_amount(millionths: u64) -> String {
     let rest = format!("{:06}", millionths % 1_000_000);
     let rest = rest.trim_end_matches('0');
     format!("{}.{rest:0<2}", millionths / 1_000_000)
 }
 
-/// An amount of money such as `0.035`, in millionths.
+/// Parses an amount of money such as `0.035` into millionths.
 pub(super) fn parse_money(text: &Located<String>) -> Result<u64, OperatorError> {
     let amount = text.value.as_str();
     let (whole, rest) = amount.split_once('.').unwrap_or((amount, ""));
@@ -242,8 +240,8 @@ pub(super) fn parse_money(text: &Located<String>) -> Result<u64, OperatorError> 
     millionths.ok_or_else(|| invalid_value(text, "a valid amount", "use a value such as \"20.00\""))
 }
 
-/// The ways in which numbers are compared that begin with these digits. Digits without any prefix may belong to
-/// a service, or to a whole number inside the country.
+/// Normalises a configured prefix to the forms in which numbers are matched. Bare digits may start either a short code
+/// or a national number, so they yield both.
 fn beginnings(site: &Site, text: &Located<String>) -> Result<Vec<String>, OperatorError> {
     let plain = numbering::strip_separators(&text.value);
     let plain = plain.filter(|plain| plain.len() <= BEGINNING_DIGITS_MAX);
@@ -281,7 +279,7 @@ fn rules(
     Ok(rules)
 }
 
-/// Rules that open countries.
+/// Allow rules for these countries.
 fn countries_open(texts: &[Located<String>]) -> Result<Vec<NumberRule>, OperatorError> {
     let mut rules = Vec::new();
     for text in texts {
@@ -307,16 +305,16 @@ fn countries_open(texts: &[Located<String>]) -> Result<Vec<NumberRule>, Operator
     Ok(rules)
 }
 
-/// Area codes of islands that share the calling code of the USA, and cost more.
+/// Prefixes of the NANP islands, which share country code 1 with the USA but cost more.
 fn islands() -> impl Iterator<Item = String> {
     ISLANDS.iter().map(|area| format!("+1{area}"))
 }
 
-/// The rules that hold unless the site says otherwise: numbers abroad and at a premium are closed. Without a
-/// country, every number with a country code counts as abroad, and nobody knows which others are at a premium.
+/// The default rules, which bar international and premium-rate numbers. Without a country, every number with a country
+/// code counts as international, and domestic premium-rate prefixes are unknown.
 fn usual_rules(site: &Site) -> Vec<NumberRule> {
     let home = &site.numbering.country;
-    // Another exchange behind a trunk may have short numbers that begin in the same way.
+    // A PBX behind a trunk may have extensions that start with the same digits.
     let is_beyond = |digits: &str| {
         let mut whole = site.routes.iter().filter(|route| route.strip == 0 && route.is_plain());
         whole.any(|route| {
@@ -337,7 +335,7 @@ fn usual_rules(site: &Site) -> Vec<NumberRule> {
     rules.extend(closed.map(NumberRule::deny));
     rules.extend(premium::rules());
     rules.extend(reachable_premium_rules(site));
-    // The site itself leads callers there.
+    // Allow the external numbers that the site itself routes to.
     let named = describe::reachable_targets(site).into_iter().filter_map(|target| {
         let (_, number) = outbound_route(site, target.strip_prefix("outside:")?)?;
         Some(site.normalize_number(&number))
@@ -349,8 +347,8 @@ fn usual_rules(site: &Site) -> Vec<NumberRule> {
     rules
 }
 
-/// The premium-rate rules within a prefix that anybody may call. The other ranges are barred as
-/// international, and would only enlarge the stored site.
+/// The premium-rate rules within any allowed prefix. The other ranges are barred as international, and would only
+/// enlarge the stored site.
 fn reachable_premium_rules(site: &Site) -> Vec<NumberRule> {
     let country = &site.numbering.country;
     let home = (!country.is_empty()).then(|| format!("+{country}"));
@@ -361,7 +359,7 @@ fn reachable_premium_rules(site: &Site) -> Vec<NumberRule> {
     premium::plan_rules().iter().filter(is_reachable).cloned().collect()
 }
 
-/// The rules that the site itself has written for everybody.
+/// The tenant-wide rules that the site file adds to the defaults.
 pub(super) fn custom_rules(site: &Site) -> Vec<NumberRule> {
     let mut usual = usual_rules(site);
     usual.extend(premium::RETIRED.iter().copied().map(NumberRule::deny));
@@ -403,7 +401,7 @@ pub(super) fn describe_allowed(site: &Site) -> String {
     }
 }
 
-/// Numbers that only some extensions may call besides, in words.
+/// Describes the additional numbers that only some extensions may call.
 pub(super) fn describe_exceptions(site: &Site) -> Vec<String> {
     let mut all: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for (extension, spec) in &site.extensions {
@@ -418,7 +416,7 @@ pub(super) fn describe_exceptions(site: &Site) -> Vec<String> {
     all.into_iter().map(line).collect()
 }
 
-/// The countries and numbers that these rules open, in words.
+/// Lists the countries and prefixes that these rules allow.
 fn opened(rules: &[NumberRule]) -> Option<String> {
     let parts = [countries_of(rules), beginnings_of(rules, true)];
     let parts: Vec<String> = parts.into_iter().filter(|part| part != "none").collect();
@@ -430,7 +428,7 @@ pub fn barring_reason(site: &Site, number: &str) -> &'static str {
     let begins = |beginning: &str| number.starts_with(beginning);
     let own = custom_rules(site);
     let mut closed = own.iter().filter(|rule| !rule.is_open);
-    // Where the house may call it, the site closes it to this party alone.
+    // If the tenant-wide rules allow it, a more specific rule must have barred it.
     let is_open = LimitSpec::default().allows_number(&site.tariff.numbers, &number, true);
     if is_open || closed.any(|rule| begins(&rule.prefix)) {
         return "it is barred by the site configuration";
@@ -457,7 +455,7 @@ pub(super) fn missing_prerequisites(site: &Site) -> Option<String> {
     })
 }
 
-/// The country that a rule opens as a whole: its two letters, or `all`.
+/// The ISO code of the country that a rule allows in full, or `all`.
 fn country_of(rule: &NumberRule) -> Option<&'static str> {
     let code = rule.prefix.strip_prefix('+').filter(|_| rule.is_open)?;
     if code.is_empty() {
@@ -466,14 +464,14 @@ fn country_of(rule: &NumberRule) -> Option<&'static str> {
     countries::by_code(code).map(|country| country.letters)
 }
 
-/// The countries that these rules open, as the list of changes shows them.
+/// Formats the countries that these rules allow, for diffs.
 fn countries_of(rules: &[NumberRule]) -> String {
     words::list(rules.iter().filter_map(country_of))
 }
 
-/// The other beginnings in these rules, in the same way.
+/// Formats the allowed or barred prefixes other than whole countries, for diffs.
 fn beginnings_of(rules: &[NumberRule], is_open: bool) -> String {
-    // The islands are opened together with all countries.
+    // `all` implies the NANP islands.
     let has_all = rules.contains(&NumberRule::allow("+"));
     let is_island = |rule: &NumberRule| has_all && islands().any(|island| island == rule.prefix);
     let meant = rules.iter().filter(|rule| {
@@ -483,7 +481,7 @@ fn beginnings_of(rules: &[NumberRule], is_open: bool) -> String {
     words::list(meant.map(|rule| &rule.prefix))
 }
 
-/// Adds what follows from the country and the time zone of a site.
+/// Adds the settings derived from the site's country and time zone.
 pub(super) fn apply_defaults(site: &mut Site) {
     (site.tariff.local_digits, site.tariff.national_digits) = digits(&site.numbering.country);
     let mut rules = usual_rules(site);
@@ -503,8 +501,8 @@ pub(super) fn apply_defaults(site: &mut Site) {
     site.tariff.offsets.dedup_by_key(|(_, offset_s)| *offset_s);
 }
 
-/// How many digits the longest local number has, and the longest one inside the country that is dialled
-/// without any prefix. A longer one can only begin with a calling code.
+/// The maximum lengths of a local number and of a national number dialled without a prefix. Anything longer must start
+/// with a country code.
 fn digits(country: &str) -> (u8, u8) {
     let Some(known) = countries::by_code(country) else {
         return (0, 0);
@@ -514,7 +512,7 @@ fn digits(country: &str) -> (u8, u8) {
         LocalNumberLength::Local { longest, .. } => {
             let national = match country {
                 "1" | "7" | "54" | "91" => 10,
-                // Mobile numbers are dialled so.
+                // Mobile numbers are dialled without a prefix.
                 "55" | "86" => 11,
                 _ => 9,
             };

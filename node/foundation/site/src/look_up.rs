@@ -1,4 +1,4 @@
-//! Places where flows look something up, as a site file names them.
+//! The `[[look_up]]` section: data dips for IVR flows.
 
 use std::net::IpAddr;
 
@@ -116,7 +116,7 @@ pub(super) const LOOK_UP: &[LookUpKey] = &[
         .since(1),
 ];
 
-/// Checks an address that is asked about keys. Nothing that callers type may choose the host.
+/// Validates a lookup URL. `{key}` must follow the host, so that caller input cannot select the host.
 fn check_url(text: &Located<String>) -> Result<(), OperatorError> {
     let (scheme, rest) = text.value.split_once("://").unwrap_or_default();
     let host = rest.split(['/', '?', '#']).next().unwrap_or_default();
@@ -148,7 +148,7 @@ pub(super) fn check_address(text: &Located<String>) -> Result<(), OperatorError>
     Err(invalid_value(text, "a valid host:port", "use a value such as 192.0.2.70:4780"))
 }
 
-/// The certificates in a file, as the site keeps them.
+/// Validates a PEM CA bundle and returns its text.
 pub(super) fn certificates(path: &Located<String>, bytes: &[u8]) -> Result<String, OperatorError> {
     let fault = |why: &str| {
         let what = format!("invalid CA file \"{}\": {why}", path.value);
@@ -170,7 +170,7 @@ pub(super) fn certificates(path: &Located<String>, bytes: &[u8]) -> Result<Strin
     Ok(text.to_owned())
 }
 
-/// True if a secret can be read on the way to this address by others.
+/// Whether a secret sent to this URL would cross the network unencrypted.
 pub(super) fn is_cleartext(url: &str) -> bool {
     let uri = url.replace(KEY, "0").parse::<Uri>().unwrap_or_default();
     let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
@@ -178,7 +178,7 @@ pub(super) fn is_cleartext(url: &str) -> bool {
     matches!(uri.scheme_str(), Some("http" | "ws")) && !is_here
 }
 
-/// True for `HOST:PORT` at the machine itself.
+/// Whether `HOST:PORT` is a loopback address.
 pub(super) fn is_loopback(address: &str) -> bool {
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
     let host = host.trim_matches(['[', ']']);
@@ -297,7 +297,7 @@ steps = [
         }
     }
 
-    /// Each row: lines of the look-up, and words of the message.
+    /// Lookup keys, and a substring of the expected error.
     const MISTAKES: &[(&str, &str)] = &[
         ("fields = [\"state\"]", "requires either `url` or `from` or `line`"),
         ("from = \"customers\"\nline = \"h:1\"\nfields = [\"state\"]", "requires either `url` or `from` or `line`"),

@@ -1,4 +1,4 @@
-//! Mailboxes of a site file.
+//! The `[[mailbox]]` section: voicemail boxes.
 
 use strowger_model::ids::Extension;
 use strowger_model::site::{Callback, MailboxOwner, MailboxSpec};
@@ -13,7 +13,7 @@ use crate::limits;
 
 type MailboxKey = SiteKey<MailboxSpec>;
 
-/// Every message causes a NOTIFY to each member.
+/// Bounded because every message triggers an MWI NOTIFY to each member.
 const MEMBERS_MAX: usize = 100;
 
 pub(super) const OPERATOR: GlobalKey = GlobalKey::text(
@@ -169,7 +169,7 @@ impl SiteReader<'_> {
             }
         } else if let Some(text) = part.text("queue")? {
             let queue = self.queue_named(&text.value, &text.place)?;
-            // Its agents call back, also where waiting callers cannot ask for that.
+            // Agents return the mailbox's calls, even if the queue offers no callback to waiting callers.
             if let Some(spec) = self.read.site.queues.get_mut(&queue) {
                 let callback = &mut spec.treatment.callback;
                 callback.get_or_insert_with(Callback::for_voicemail);

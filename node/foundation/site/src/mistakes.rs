@@ -1,4 +1,4 @@
-//! The mistakes of a site file. Reading goes on after a mistake, so that all are told at once.
+//! Site file errors. Parsing continues after an error, so that all are reported at once.
 
 use strowger_platform::fault::{OperatorError, code};
 
@@ -7,7 +7,7 @@ use crate::limits;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SiteErrors {
     pub first: Box<OperatorError>,
-    /// The others, in the order in which they were found.
+    /// The remaining errors, in discovery order.
     pub others: Vec<OperatorError>,
 }
 
@@ -18,7 +18,7 @@ impl From<OperatorError> for SiteErrors {
 }
 
 impl SiteErrors {
-    /// All of them by file and line.
+    /// All errors, sorted by file and line.
     pub fn into_sorted(self) -> Vec<OperatorError> {
         let mut all = vec![*self.first];
         all.extend(self.others);
@@ -34,8 +34,7 @@ impl SiteErrors {
 #[derive(Debug, Default)]
 pub(super) struct ErrorCollector {
     faults: Vec<OperatorError>,
-    /// Beginnings of messages about names that may be unknown only because their section could not
-    /// be read.
+    /// Message prefixes of follow-on errors: references to names whose own section failed to parse.
     following: Vec<String>,
 }
 
@@ -44,7 +43,7 @@ impl ErrorCollector {
         self.faults.is_empty()
     }
 
-    /// Notes a mistake, unless it is known or may follow from an earlier one.
+    /// Records an error, unless it is a duplicate or a follow-on error.
     pub(super) fn add(&mut self, fault: OperatorError) {
         let is_full = self.faults.len() >= limits::SITE_MISTAKES_MAX;
         if !self.follows(&fault) && !is_full && !self.faults.contains(&fault) {
@@ -52,8 +51,8 @@ impl ErrorCollector {
         }
     }
 
-    /// Notes the mistake of a section of this kind, if there is one. If the section has no name,
-    /// any name of this kind may be unknown because of it.
+    /// Records the error of a section, if any. If the section has no name, every unknown name of this kind counts as a
+    /// follow-on error.
     pub(super) fn add_section_result(
         &mut self,
         kind: &'static str,
@@ -77,13 +76,14 @@ impl ErrorCollector {
         })
     }
 
-    /// Whether a name is unknown only because its own section has a mistake.
+    /// Whether a name is unknown only because its own section has an error.
     fn follows(&self, fault: &OperatorError) -> bool {
         let mut following = self.following.iter();
         fault.code == code::SITE_REFERENCE && following.any(|beginning| fault.what.starts_with(beginning))
     }
 
-    /// All mistakes, if there are any. Sections may refer to some that are read after them.
+    /// Returns the errors, if any. Follow-on errors are filtered again, since a section may reference one that is read
+    /// later.
     pub(super) fn finish(mut self) -> Option<SiteErrors> {
         let all = std::mem::take(&mut self.faults);
         let (follow, own): (Vec<_>, Vec<_>) = all.into_iter().partition(|fault| self.follows(fault));

@@ -1,4 +1,4 @@
-//! How names and texts may be written in a site file, and what its author is told about those that cannot be meant.
+//! Validation of names and labels in a site file, and shared error constructors.
 
 use std::collections::BTreeMap;
 use std::str::FromStr;
@@ -27,7 +27,7 @@ pub(super) fn read_name(part: &mut Part<'_, '_>, key: &'static str) -> Result<Lo
     Ok(name)
 }
 
-/// A number as people write it, with blanks, dashes and brackets. Names such as `b000` stay as they are.
+/// Strips spaces, dashes and brackets from a phone number. Names such as `b000` are unchanged.
 pub(super) fn normalize_number(text: Located<String>) -> Result<Located<String>, OperatorError> {
     let digits = numbering::strip_separators(&text.value).filter(|digits| !digits.is_empty());
     let number = Located { value: digits.unwrap_or(text.value), place: text.place };
@@ -35,13 +35,13 @@ pub(super) fn normalize_number(text: Located<String>) -> Result<Located<String>,
     Ok(number)
 }
 
-/// A name that people read and that refers to nothing: it may have spaces and signs.
+/// Reads a display label, which is not an identifier and may contain spaces and punctuation.
 pub(super) fn read_label(part: &mut Part<'_, '_>, key: &'static str) -> Result<Located<String>, OperatorError> {
     let label = part.required(key)?;
     bounded_line(label.clone(), limits::NAME_LETTERS_MAX).map(|_| label)
 }
 
-/// A text on one line, of so many letters at most.
+/// Validates a single trimmed line of at most `max` characters.
 pub(super) fn bounded_line(text: Located<String>, most: usize) -> Result<String, OperatorError> {
     let fits = (1..=most).contains(&text.value.chars().count());
     if fits && text.value.trim() == text.value && !text.value.contains(char::is_control) {
@@ -59,8 +59,8 @@ pub(super) fn validate_name(name: &Located<String>) -> Result<(), OperatorError>
     })
 }
 
-/// Names go into SIP URIs, metrics, rows and lists: letters of any script, digits and
-/// a few signs that need no escaping.
+/// Names appear in SIP URIs, metrics, rows and lists, so they are limited to letters of any script, digits and a few
+/// symbols that need no escaping.
 pub(super) fn check_name(name: &str) -> Result<(), String> {
     let fits = name.chars().count() <= limits::NAME_LETTERS_MAX && !name.is_empty();
     let plain = name.chars().all(|one| one.is_alphanumeric() || ".-_+*#".contains(one));
@@ -107,7 +107,7 @@ pub(super) fn insert_unique<K: Ord + From<String>, V>(
     known.map_or(Ok(()), |_| Err(duplicate(word, name)))
 }
 
-/// Rejects one more of `things` if `count` has reached `max`.
+/// Rejects one more entry once `count` has reached `max`. `items` names the entries in the error.
 pub(super) fn check_limit(count: usize, max: usize, things: &str, place: &str) -> Result<(), OperatorError> {
     if count < max {
         return Ok(());

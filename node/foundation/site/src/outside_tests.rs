@@ -1,4 +1,4 @@
-//! Numbers that lead outside, and ranges of them beside another exchange.
+//! Tests for numbers with external targets, and for number ranges on another PBX.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use strowger_platform::fault::OperatorError;
 use super::{ParsedSite, describe};
 use crate::read;
 
-/// A site in Berlin beside an old exchange with the numbers 1001 to 1020 and 4000 to 4009.
+/// A Berlin site next to a legacy PBX that has the numbers 1001 to 1020 and 4000 to 4009.
 fn site(rest: &str) -> Result<ParsedSite, OperatorError> {
     let text = format!(
         r#"{rest}

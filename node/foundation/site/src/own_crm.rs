@@ -1,5 +1,4 @@
-//! Customers who stay in a company's own system, as a site file says it: where their cards come from, and where
-//! calls are written.
+//! The `[[crm]]` section: external CRMs, with caller lookup and call write-back.
 
 use strowger_formats::table::crm::CustomerColumns;
 use strowger_model::ids::CrmName;
@@ -174,7 +173,7 @@ impl SiteReader<'_> {
         insert_unique(crms, "crm", &name, spec)
     }
 
-    /// Refuses a card that would never become a customer.
+    /// Rejects a `card` lookup whose fields do not map to a customer record.
     fn check_card(&self, spec: &CrmSpec, part: &mut Part<'_, '_>) -> Result<(), OperatorError> {
         let look_up = spec.card.as_ref();
         let look_up = look_up.and_then(|name| self.read.site.look_ups.get(name));
@@ -206,7 +205,7 @@ impl SiteReader<'_> {
         })
     }
 
-    /// Takes the secret by which the place for calls knows the exchange.
+    /// Reads the shared secret that authenticates write-back.
     fn secret_of_crm(
         &mut self,
         name: &CrmName,

@@ -63,7 +63,7 @@ pub(super) fn extensions(
 }
 
 impl SiteReader<'_> {
-    /// Reads `[[page]]`, after everything else that has a number.
+    /// Reads `[[page]]`, after all other sections that define numbers.
     pub(super) fn paging_group(&mut self, mut part: Part<'_, '_>) -> Result<(), OperatorError> {
         let spec = self.read_keys(&[PAGE], &mut part)?;
         let number = normalize_number(part.required("number")?)?;

@@ -1,4 +1,4 @@
-//! Parking places of a site file.
+//! The `[[park]]` section: call parking slots.
 
 use strowger_model::ids::Extension;
 use strowger_platform::fault::OperatorError;

@@ -9,9 +9,9 @@ use strowger_dialplan::phone;
 use strowger_model::countries;
 use strowger_model::site::NumberRule;
 
-/// Beginnings of such numbers by calling code, without the prefix that is dialled inside the country.
+/// Premium-rate prefixes by calling code, without the trunk prefix.
 const PREMIUM: &[(&str, &[&str])] = &[
-    // No area code begins with 0 or 1. Behind them is a short number, such as 11880, with further digits.
+    // No area code starts with 0 or 1, so these can only be a short code, such as 11880, with trailing digits.
     ("1", &["0", "1", "900"]),
     ("7", &["803", "809"]),
     ("27", &["862", "863", "864", "865", "866", "867", "868", "869"]),
@@ -45,7 +45,7 @@ const PREMIUM: &[(&str, &[&str])] = &[
     ("46", &["900", "939", "944", "99"]),
     ("47", &["82"]),
     ("48", &["70"]),
-    // 010 is followed by the code of another carrier, and by any number.
+    // 010 is the carrier selection prefix, which any number may follow.
     ("49", &["10", "137", "138", "190", "900"]),
     ("52", &["900"]),
     ("54", &["600", "609"]),
@@ -68,7 +68,7 @@ const PREMIUM: &[(&str, &[&str])] = &[
     ("966", &["700"]),
     ("971", &["900"]),
     ("972", &["1900"]),
-    // Networks of satellites and ships, and services of no country.
+    // Satellite, maritime and other non-geographic codes.
     ("87", &["0", "8"]),
     ("88", &["1", "2", "3"]),
     ("97", &["9"]),
@@ -78,8 +78,8 @@ const PREMIUM: &[(&str, &[&str])] = &[
 /// or it is shown among those sites' `numbers_closed`.
 pub(super) const RETIRED: &[&str] = &["+35290"];
 
-/// Beginnings of short numbers at a premium, as they are dialled inside a country: directory enquiries, which
-/// connect callers with any number, and others.
+/// Prefixes of domestic premium-rate short codes, mainly directory enquiries, which can connect the caller to any
+/// number.
 const SERVICES: &[(&str, &[&str])] = &[
     ("33", &["118"]),
     ("34", &["118"]),
@@ -94,11 +94,12 @@ const SERVICES: &[(&str, &[&str])] = &[
     ("86", &["160", "168"]),
 ];
 
-/// Countries in which whole numbers begin like short ones of [`SERVICES`], as those of Reading do (+44 118). So many digits
-/// they have at least, without the calling code.
+/// Countries where full numbers share a prefix with [`SHORT_CODES`], as Reading's do (+44 118), with the minimum length
+/// of such a number without the calling code.
 const SHARED: &[(&str, usize)] = &[("33", 9), ("44", 10), ("46", 7), ("86", 11)];
 
-/// Rules that close all numbers at a premium behind their calling code, short ones too: carriers take them so.
+/// Rules that bar premium-rate numbers in international format, including short codes, since carriers accept them in
+/// that format.
 pub(super) fn rules() -> impl Iterator<Item = NumberRule> {
     let whole = PREMIUM.iter().map(|(country, digits)| (*country, *digits, 0));
     let short = SERVICES.iter().map(|(country, digits)| {
@@ -107,7 +108,7 @@ pub(super) fn rules() -> impl Iterator<Item = NumberRule> {
     });
     whole.chain(short).flat_map(|(country, beginnings, longest)| {
         let known = countries::by_code(country);
-        // Carriers read over a 0 that is dialled before numbers inside the country.
+        // Carriers ignore a trunk prefix 0 after the country code.
         let has_zero = known.is_some_and(|known| known.trunk.starts_with('0'));
         let codes = [Some(country.to_owned()), has_zero.then(|| format!("{country}0"))];
         codes.into_iter().flatten().flat_map(move |code| {

@@ -1,4 +1,4 @@
-//! The agreement with a client company: the service level, and the prices. Its monthly statements are made by it.
+//! A client's contract terms: the SLA and prices on which its monthly statements are based.
 
 use strowger_model::conversation::Medium;
 use strowger_model::site::{ClientSpec, PriceSpec, PricedUnit};
@@ -14,10 +14,10 @@ use crate::limits;
 type ClientKey = SiteKey<ClientSpec>;
 type PriceKey = SiteKey<Price>;
 
-/// A price that is being read.
+/// A partially parsed price.
 #[derive(Clone, Default)]
 pub(super) struct Price {
-    /// The unit; that of an outcome has no name yet.
+    /// The billing unit. An outcome's name is filled in later.
     unit: Option<PricedUnit>,
     amount: u64,
 }
@@ -149,7 +149,7 @@ pub(super) const PRICE: &[PriceKey] = &[
     .required(),
 ];
 
-/// A price such as `call 0.80`.
+/// Formats a price, such as `call 0.80`.
 fn price_words(price: &PriceSpec) -> String {
     let unit = match &price.per {
         PricedUnit::Outcome(name) => name.as_str(),
@@ -202,7 +202,7 @@ impl SiteReader<'_> {
         Ok(PriceSpec { per, amount: price.amount })
     }
 
-    /// Checks the outcomes that prices name, after all were read.
+    /// Checks the outcomes referenced by prices, once all sections are read.
     pub(super) fn check_priced_outcomes(&self) -> Result<(), OperatorError> {
         let known = self.read.site.all_outcomes();
         let known = known.map(String::as_str);
@@ -221,7 +221,7 @@ mod tests {
 
     use super::*;
 
-    /// A site with a client company that has these keys, and with these sections more.
+    /// Parses a site with a client that has `keys`, followed by the `extra` sections.
     fn site(keys: &str, more: &str) -> Result<strowger_model::site::Site, OperatorError> {
         let text = format!(
             r#"[cluster]

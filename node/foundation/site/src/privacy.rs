@@ -1,4 +1,4 @@
-//! How much of people outside each role is shown, as a site file says it.
+//! The `[privacy]` section: number masking per role.
 
 use strowger_model::site::Privacy;
 use strowger_platform::fault::OperatorError;

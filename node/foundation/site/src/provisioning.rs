@@ -1,5 +1,4 @@
-//! Phones that set themselves up: the networks they are in, their lamps, and templates of the
-//! site's own.
+//! Auto-provisioning settings: allowed networks, default BLF keys and custom phone templates.
 
 use strowger_model::ids::BlobId;
 use strowger_model::limits::PHONE_LAMPS;
@@ -60,7 +59,7 @@ pub(super) const PROVISIONING: &[ProvisioningKey] = &[
     .since(3),
 ];
 
-/// Keys of a model of phones with a template of the site's own.
+/// Keys of a phone model with a custom template.
 pub(super) const PHONE_MODEL: &[NameKey] = &[
     NameKey::manual("name", "\"reception\"", "model name for `strowger phone add`").since(1).required(),
     NameKey::manual("like", "\"yealink-t4x\"", "built-in model that it is based on").since(1).required(),
@@ -90,7 +89,7 @@ impl SiteReader<'_> {
         insert_unique(&mut self.read.site.provisioning.models, "phone model", &name, own)
     }
 
-    /// A target that a key can dial.
+    /// Parses a BLF key target, which must be dialable.
     fn lamp(&self, text: &Located<String>) -> Result<Target, OperatorError> {
         if let Some(key) = feature_keys::parse(&self.read.site, &text.value) {
             return key.map_err(|what| {
@@ -106,7 +105,7 @@ impl SiteReader<'_> {
         Err(OperatorError::new(code::SITE_REFERENCE, what, next).at(text.place.clone()))
     }
 
-    /// A template, tried with settings that have everything, and with those that a phone gets later.
+    /// Stores a template after test-rendering it for both the first fetch and later fetches, which have no password.
     fn template(&mut self, path: &Located<String>, model: &Model) -> Result<BlobId, OperatorError> {
         let bytes = self.attachment(path)?;
         let fault = |what: String, next: &str, place: String| {

@@ -1,4 +1,4 @@
-//! The address of a router in front of the exchange, as a site file names it.
+//! The `[public]` section: the public address of a NAT router in front of the cluster.
 
 use std::net::IpAddr;
 
@@ -85,7 +85,7 @@ mod tests {
     use super::super::{ParsedSite, read};
     use super::*;
 
-    /// A site whose section `[public]` begins in line 6.
+    /// Parses a site whose `[public]` section starts on line 6.
     fn site(public: &str) -> Result<ParsedSite, OperatorError> {
         let text = format!(
             "[cluster]\nservice_addresses = [\"192.168.1.10\"]\n[tenant]\nname = \"t\"\n\

@@ -20,7 +20,7 @@ type CardKey = SiteKey<Scorecard>;
 type CriterionKey = SiteKey<Criterion>;
 type RuleKey = SiteKey<SamplingRule>;
 
-/// Characters of a title or help text. Each review stores a copy.
+/// Maximum length of a title or help text. Each review stores a copy.
 const TEXT_CHARS_MAX: usize = 300;
 
 pub(super) const SCORECARD: &[CardKey] = &[
@@ -156,7 +156,7 @@ fn short(text: Located<String>) -> Result<String, OperatorError> {
     Ok(text.value)
 }
 
-/// Names that refer to objects of a section.
+/// Checks that each name references an object of `section`.
 fn known<'k, T: Ord + From<String>>(
     section: &str,
     texts: Vec<Located<String>>,

@@ -3,12 +3,12 @@
 
 use crate::limits;
 
-/// Names or ranges that a message tells.
+/// Maximum number of names or ranges listed in a message.
 const RANGES_NAMED: usize = 8;
 
-/// The names of a range, in order.
+/// Expands a range into its names, in order.
 pub fn expand(range: &str) -> Result<Vec<String>, String> {
-    // Other signs for "to" would make one name of the whole text.
+    // With another range separator, the whole text would be taken as a single name.
     if let Some(sign) = ["..", "…", "–", "—"].iter().find(|sign| range.contains(**sign)) {
         return Err(format!("{sign} is not an ASCII hyphen"));
     }
@@ -32,7 +32,7 @@ pub fn expand(range: &str) -> Result<Vec<String>, String> {
     Ok((low..=high).map(|n| format!("{prefix}{n:0width$}")).collect())
 }
 
-/// The same names as ranges, where they count up.
+/// Collapses runs of consecutive names into ranges.
 pub fn collapse<'n>(names: impl Iterator<Item = &'n str>) -> Vec<String> {
     let mut runs: Vec<(&str, &str)> = Vec::new();
     for name in names {
@@ -47,7 +47,7 @@ pub fn collapse<'n>(names: impl Iterator<Item = &'n str>) -> Vec<String> {
     runs.into_iter().map(run).collect()
 }
 
-/// The first of these names, for a message that says what there is; `None` if there are none.
+/// A truncated list of the names, for error hints; `None` if there are none.
 pub fn summarize<'n>(names: impl Iterator<Item = &'n str>) -> Option<String> {
     let mut ranges = collapse(names);
     if ranges.len() > RANGES_NAMED {

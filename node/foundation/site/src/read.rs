@@ -1,5 +1,4 @@
-//! Reads the sections of a site file in the order of their references: a name must have been
-//! read before another section refers to it.
+//! Reads the sections of a site file in dependency order: an object must be read before another section references it.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -290,44 +289,44 @@ pub(super) const NUMBER: &[NumberKey] = &[
 
 pub(super) struct SiteReader<'a> {
     pub(super) attachments: &'a BTreeMap<String, Vec<u8>>,
-    /// Folders of words, by language.
+    /// Prompt set sources, by language.
     pub(super) languages: BTreeMap<String, Rc<language::PromptSetSource>>,
-    /// The kinds of values for which the words of a language are ready.
+    /// The languages and value kinds whose prompts are already prepared.
     pub(super) worded: Vec<(String, ValueKind)>,
     pub(super) speaks: &'a dyn Synthesizer,
     pub(super) voice: Option<String>,
-    /// The sounds of texts spoken so far.
+    /// The audio of the texts synthesised so far.
     pub(super) spoken: BTreeMap<SpeechId, BlobId>,
-    /// Sounds already read, with their lengths in ms, by path.
+    /// Audio already loaded, with its duration in ms, by path.
     pub(super) sounds: BTreeMap<String, (BlobId, u64)>,
     pub(super) read: ParsedSite,
     pub(super) noted: ErrorCollector,
-    /// Names that can be checked only after everything was read.
+    /// References that can be checked only once the whole site is read.
     pub(super) named: NameRefs,
-    /// Queues that the ways out of other queues lead to.
+    /// Queues referenced by other queues' exit targets.
     pub(super) ways: Vec<Located<String>>,
-    /// Names of ring groups, which other sections may refer to before these are read.
+    /// Forward declarations of ring groups, which other sections may reference before they are read.
     pub(super) groups: Vec<Located<String>>,
-    /// The same for menus and flows.
+    /// Forward declarations of menus and flows.
     pub(super) scripts: Vec<Located<Script>>,
-    /// The same for mailboxes.
+    /// Forward declarations of mailboxes.
     pub(super) mailboxes: Vec<String>,
     /// The tenant's `voicemail_operator`, until it can be resolved.
     pub(super) voicemail_operator: Option<Located<String>>,
-    /// The same for fax lines.
+    /// Forward declarations of fax lines.
     pub(super) faxes: Vec<Located<String>>,
-    /// Numbers that extensions show outside.
+    /// The extensions' outbound caller IDs.
     pub(super) shown: Vec<Located<String>>,
     /// Screen pop URLs, whose placeholders may name variables of flows.
     pub(super) pop_urls: Vec<Located<String>>,
-    /// Outcomes for which client companies pay.
+    /// Outcomes referenced by client prices.
     pub(super) priced: Vec<Located<String>>,
-    /// Scripts with the client that each names.
+    /// Agent scripts with their owning clients.
     pub(super) script_owners: Vec<(String, Located<String>)>,
 }
 
-/// Reads a whole site, to its end even if there are mistakes. A misspelt section is reported alone,
-/// rather than with the names that are undefined because of it.
+/// Reads a whole site, continuing past errors. A misspelt section is reported on its own, without the unknown
+/// references that it causes.
 pub(super) fn read_site(
     mut root: Part<'_, '_>,
     attachments: &BTreeMap<String, Vec<u8>>,
@@ -416,7 +415,7 @@ pub(super) fn read_site(
     reading.read_sections("trunk", trunks, SiteReader::trunk);
     reading.read_sections("route", routes, SiteReader::route);
     super::route::sort(&mut reading.read.site.routes);
-    // Emergency numbers may be dialled behind the prefix of a route, and no place may have them.
+    // After the routes, since an emergency number can be dialled with a route prefix and no parking slot may shadow it.
     reading.read_sections("park", parks, SiteReader::park);
     reading.read_sections("room", rooms, SiteReader::room);
     reading.read_sections("outcome", outcomes, SiteReader::outcome);
@@ -436,7 +435,7 @@ pub(super) fn read_site(
     reading.read_sections("flow", flows, SiteReader::flow);
     reading.read_sections("target", targets, SiteReader::kpi_target);
     reading.read_sections("canary", canaries, SiteReader::canary);
-    // A range takes what the other sections leave.
+    // Ranges come last, since they skip numbers that other sections define.
     let (ranges, numbers): (Vec<_>, Vec<_>) =
         numbers.into_iter().partition(|part| part.key_location("range").is_some());
     reading.read_sections("number", numbers, SiteReader::number);
@@ -453,7 +452,7 @@ pub(super) fn read_site(
     reading.read_sections("keyword", keywords, SiteReader::keyword_rule);
     reading.read_sections("training", training, SiteReader::training_scenario);
     reading.read_sections("credential", credentials, SiteReader::credential);
-    // Their formulas may name everything that the sections before have.
+    // Their formulas may reference anything defined by the preceding sections.
     reading.read_sections("value", values, SiteReader::customer_value);
     reading.read_sections("segment", segments, SiteReader::customer_segment);
     reading.read_sections("campaign", campaigns, SiteReader::campaign);
@@ -488,12 +487,12 @@ pub(super) fn read_site(
     noted.finish().map_or(Ok(read), Err)
 }
 
-/// The `name` in a section, and where the section begins.
+/// A section's `name`, with the location of the section.
 pub(super) fn name_of(part: &Part<'_, '_>) -> Option<Located<String>> {
     Some(Located { value: part.peek("name")?.to_owned(), place: part.location() })
 }
 
-/// The entries of a list of sections.
+/// The `[[key]]` sections, up to the entry limit.
 fn several<'d, 't>(root: &mut Part<'d, 't>, key: &'static str) -> Result<Vec<Part<'d, 't>>, OperatorError> {
     let place = root.location();
     let parts = root.sections(key)?;
@@ -506,7 +505,7 @@ fn several<'d, 't>(root: &mut Part<'d, 't>, key: &'static str) -> Result<Vec<Par
 }
 
 impl<'a> SiteReader<'a> {
-    /// Reads all sections of one kind. A mistake in one does not keep the others from being read.
+    /// Reads all sections of one kind, continuing past errors.
     pub(super) fn read_sections<'d, 't>(
         &mut self,
         kind: &'static str,
@@ -533,7 +532,7 @@ impl<'a> SiteReader<'a> {
             let next = "add [cluster] with service_addresses = [\"192.0.2.10\"]";
             value_error(what, next, place)
         };
-        // The tenant is read all the same, so that the mistakes of both are told.
+        // The tenant is read regardless, so that the errors of both sections are reported.
         let read = match cluster {
             None => Err(missing(place.to_owned())),
             Some(mut cluster) => {
@@ -548,7 +547,7 @@ impl<'a> SiteReader<'a> {
             value_error("[tenant] is missing", next, place.to_owned())
         })?;
         let read = fill(tables::TENANT, self, &mut tenant, &mut site);
-        // Trunks ask for it. They must not complain because of another mistake here.
+        // Trunks depend on the numbering plan, so set it even on error to avoid follow-on errors.
         self.read.site.numbering = site.numbering.clone();
         read?;
         site.tenant = TenantId::from(read_name(&mut tenant, "name")?.value);
@@ -556,7 +555,7 @@ impl<'a> SiteReader<'a> {
         Ok(())
     }
 
-    /// The site with what follows from all its sections.
+    /// Adds the settings derived from the whole site.
     fn finished(self) -> (ParsedSite, ErrorCollector) {
         let mut read = self.read;
         workplace::extract_faqs(&mut read);
@@ -564,7 +563,7 @@ impl<'a> SiteReader<'a> {
         let site = &mut read.site;
         site.blobs = read.blobs.iter().map(|(id, bytes)| (*id, size(bytes))).collect();
         site.spoken = self.spoken;
-        // The others are the sounds of texts.
+        // Keys that start with NUL are TTS audio, not files.
         let files = self.sounds.into_iter();
         let files = files.filter(|(path, _)| !path.starts_with('\0'));
         site.files = files.map(|(path, (id, _))| (path, id)).collect();
@@ -610,7 +609,7 @@ impl<'a> SiteReader<'a> {
     fn add_extension(&mut self, name: &Located<String>, spec: ExtensionSpec) -> Result<Extension, OperatorError> {
         slips::check_typo(name)?;
         if let Err(why) = check_name(&name.value) {
-            // A bad name in a CSV line is an error of the CSV.
+            // An invalid name in a CSV row is reported as a CSV error.
             let in_table = !name.place.is_empty() && name.place.contains(".csv:");
             let code = if in_table { code::SITE_CSV } else { code::SITE_VALUE };
             let next = "use letters, digits and . - _ + * #";
@@ -646,7 +645,7 @@ impl<'a> SiteReader<'a> {
             numbers.iter().map(|number| self.target(&target.with_value(target.value.replace("{id}", number))));
         let targets = targets.collect::<Result<Vec<_>, _>>()?;
         let first = targets.first().cloned();
-        // Without a number that is left, the other keys are checked all the same.
+        // The other keys are validated even if no number remains in the range.
         let mut spec = NumberSpec::new(first.unwrap_or_else(|| Target::Outside(String::new())));
         fill(&[NUMBER], self, &mut part, &mut spec)?;
         let cost = part.text("cost_per_minute")?;

@@ -1,4 +1,4 @@
-//! Kinds of records as the interface shows them.
+//! Converts record kinds to their API representation.
 
 use strowger_api as api;
 use strowger_model::crm::{FieldSpec, FieldType};

@@ -1,4 +1,4 @@
-//! Keys of a site file for recordings of calls.
+//! Call recording keys.
 
 use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::site::{ExtensionSpec, QueueSpec, RingGroupSpec, RoomSpec, RouteSpec, Site};
@@ -94,7 +94,7 @@ pub(super) const REFUSE_KEY: GlobalKey = GlobalKey::text(
 .requires("recording_notice")
 .display_with(|site| words::optional(site.recordings.refuse_key.map(DtmfDigit::as_char)));
 
-/// Checks that the key which refuses a recording means nothing else to callers of a queue.
+/// Checks that the recording opt-out digit does not conflict with a queue's DTMF digits.
 pub(super) fn check(site: &Site, queue: &QueueSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
     let treatment = &queue.treatment;
     let keys = [

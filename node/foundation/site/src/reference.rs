@@ -1,4 +1,4 @@
-//! The reference of the site file, made from the tables of its keys.
+//! Generates the site file reference from the key tables.
 
 use strowger_model::site::{CampaignSpec, MailboxOwner, MailboxSpec, NumberSpec, Target};
 
@@ -23,7 +23,7 @@ narrowband mono (up to 4 kHz). For [text-to-speech](../operators/text-to-speech.
 `\"say: Thank you for calling.\"` instead of a file name. The prefix is optional for a sentence.
 ";
 
-/// The whole reference, in Markdown: what `docs/reference/site-file.md` holds.
+/// The reference in Markdown, as stored in `docs/reference/site-file.md`.
 pub fn reference() -> String {
     build().page
 }
@@ -51,7 +51,7 @@ impl Reference {
         self.table_with(keys, &S::default());
     }
 
-    /// A section with an example and its keys. `usual` has what holds unless written.
+    /// Adds a section with an example and its keys. `defaults` supplies the default values.
     fn section_with<S: Clone>(&mut self, name: &'static str, meaning: &str, keys: &[&[SiteKey<S>]], usual: &S) {
         self.sections.push(Section::new(name, keys, usual));
         self.push_str(&format!("\n## `{name}`\n\n{meaning}\n\n```toml\n{name}\n"));
@@ -66,7 +66,7 @@ impl Reference {
         }
     }
 
-    /// The keys of a part of a value, such as a step, each with its example.
+    /// Adds a table for the keys of a nested value, such as a step, each with its example.
     fn table_with<S: Clone>(&mut self, keys: &[&[SiteKey<S>]], usual: &S) {
         self.push_str("\n| Key | Type | Default | Example | Description |\n|---|---|---|---|---|\n");
         for key in keys.iter().copied().flatten() {
@@ -357,7 +357,7 @@ fn connectors(doc: &mut Reference) {
     );
 }
 
-/// The sections about what is known of customers.
+/// The CRM and campaign sections.
 fn customers(doc: &mut Reference) {
     doc.section(
         "[[tier]]",
@@ -394,7 +394,7 @@ fn customers(doc: &mut Reference) {
         "Outbound campaigns. See [campaigns](../supervisors/campaigns.md).",
         &[campaign::CAMPAIGN, super::dialer::DIALER],
     );
-    // These keys exclude each other, so they are no part of the section's example.
+    // These keys are mutually exclusive, so they are not part of the section's example.
     doc.sections.pop();
     doc.sections.push(Section::new("[[campaign]]", tables::CAMPAIGN, &CampaignSpec::default()));
     doc.push_str("\nFor [agentless campaigns](../supervisors/agentless-campaigns.md), [AMD](../supervisors/amd.md) and [A/B tests](../supervisors/ab-testing.md):\n");
@@ -442,7 +442,7 @@ fn workplace(doc: &mut Reference) {
     );
 }
 
-/// The value that holds without this key, which `usual` has, or the keys that must be there then.
+/// The Default column: the key's value in `defaults`, or its required alternatives.
 fn unless_written<S: Clone>(keys: &[&[SiteKey<S>]], key: &SiteKey<S>, usual: &S) -> String {
     let others = alternatives(keys, key.name);
     if !others.is_empty() {
@@ -470,7 +470,7 @@ pub(super) mod tests {
         blocks.filter_map(|rest| rest.split("```").next()).collect()
     }
 
-    /// The files that the examples name.
+    /// The files that the examples reference.
     pub(crate) fn files() -> BTreeMap<String, Vec<u8>> {
         let sound = super::super::tests::wav();
         let sounds = ["hold.wav", "hello.wav", "news.wav", "sales.wav", "recorded.wav"];
@@ -530,7 +530,7 @@ pub(super) mod tests {
                 section = name.trim_matches(['[', ']']);
             } else if line.starts_with("| `") {
                 let released = released_level(&inventories, section, name);
-                // Sections may share a key; it is as old as its first use.
+                // Sections may share a key, whose level is that of its first use.
                 let key = (name, line.rsplit(" | ").next(), levels.next());
                 let first = keys.entry(key).or_insert((released, section));
                 *first = (released, section).min(*first);
@@ -587,7 +587,7 @@ pub(super) mod tests {
             let Some((key, _)) = line.trim_start_matches("# or ").split_once(" = ") else {
                 continue;
             };
-            // No key takes a time. What may be written instead of it is left out.
+            // No key accepts a time value. The key's alternatives are removed.
             let mut changed = lines.clone();
             let wrong = format!("{key} = 07:32:00");
             changed[place] = &wrong;

@@ -1,4 +1,4 @@
-//! Reports that the exchange writes by itself, as a site file names them.
+//! The `[[report]]` section: scheduled reports.
 
 use strowger_model::ids::ReportName;
 use strowger_model::site::{ReportBy, ReportEvery, ReportFormat, ReportOf, ReportSpec};
@@ -147,7 +147,7 @@ impl SiteReader<'_> {
         Ok(())
     }
 
-    /// Completes a report with statements. Each tells of a month of one client company.
+    /// Validates and completes a statement report, which covers one month of one client.
     fn statement(&self, part: &Part<'_, '_>, spec: &mut ReportSpec) -> Result<(), OperatorError> {
         let fault = |what: &str, next: &str| Err(value_error(what, next, part.location()));
         if spec.client.is_none() {

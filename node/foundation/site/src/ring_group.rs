@@ -1,4 +1,4 @@
-//! Ring groups of a site file.
+//! The `[[ring_group]]` section.
 
 use strowger_model::ids::GroupName;
 use strowger_model::limits::RING_GROUP_MEMBERS;
@@ -95,14 +95,14 @@ impl SiteReader<'_> {
         Ok(())
     }
 
-    /// The ring group with this name. It is also found while its own section has not been read yet.
+    /// Resolves a ring group name, even if its section has not been read yet.
     pub(super) fn group_named(&self, name: &str, place: &str) -> Result<GroupName, OperatorError> {
         let known = self.groups.iter().map(|group| group.value.as_str());
         check_reference("ring_group", name, place, known)?;
         Ok(GroupName::from(name))
     }
 
-    /// Refuses ring groups that lead to each other in a circle, which no call would ever leave.
+    /// Rejects routing loops between ring groups.
     pub(super) fn check_group_cycles(&self) -> Result<(), OperatorError> {
         let Some(way) = find_group_loop(&self.read.site.ring_groups) else {
             return Ok(());

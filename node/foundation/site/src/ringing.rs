@@ -1,4 +1,4 @@
-//! The keys for distinctive ring, caller name prefixes and outside phones.
+//! Keys for distinctive ring, caller name prefixes and external phones.
 
 use strowger_model::site::{AgentSpec, NumberSpec, RingGroupSpec};
 use strowger_platform::fault::OperatorError;

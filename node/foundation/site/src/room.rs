@@ -1,4 +1,4 @@
-//! Conference rooms of a site file.
+//! The `[[room]]` section: conference rooms.
 
 use strowger_model::ids::Extension;
 use strowger_model::limits::CONFERENCE_PARTIES;
@@ -107,7 +107,7 @@ impl SiteReader<'_> {
         let spec = self.read_keys(&[ROOM], &mut part)?;
         let pin = part.key_location("pin").or_else(|| part.key_location("moderator_pin"));
         if let Some(place) = pin.filter(|_| spec.personal) {
-            // A caller whom the button of a phone brings there does not know it.
+            // A party added with the phone's conference key would not know the PIN.
             let what = "a `personal` room cannot have a `pin` or `moderator_pin`";
             let next = "remove one of the two; only the room's owner can add participants";
             return Err(value_error(what, next, place));
@@ -124,7 +124,7 @@ impl SiteReader<'_> {
         Ok(())
     }
 
-    /// Refuses a number of a room that something else has.
+    /// Rejects a room number that is already in use.
     fn refuse_taken(&self, number: &Located<String>) -> Result<(), OperatorError> {
         let site = &self.read.site;
         slips::check_typo(number)?;

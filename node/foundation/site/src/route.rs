@@ -1,4 +1,4 @@
-//! Outbound routes of a site file, with FreePBX's dial patterns.
+//! The `[[route]]` section: outbound routes, with FreePBX-style dial patterns.
 
 use std::cmp::Reverse;
 
@@ -152,7 +152,7 @@ pub(super) fn sort(routes: &mut [RouteSpec]) {
     });
 }
 
-/// A text that is unique among a site's routes.
+/// A label that is unique among a site's routes.
 pub(super) fn title(route: &RouteSpec) -> String {
     match &route.name {
         Some(name) => format!("{name} ({})", route.label()),

@@ -1,4 +1,4 @@
-//! Dial patterns and routes per extension, from the site file to the number that a trunk gets.
+//! Tests for dial patterns and per-extension routes, from the site file to the number sent to the trunk.
 
 use std::collections::BTreeMap;
 

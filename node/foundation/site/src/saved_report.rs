@@ -10,7 +10,7 @@ use super::read::{Part, SiteReader, check_limit, duplicate, insert_unique, inval
 use super::{bind, words};
 use crate::limits;
 
-/// Characters of a title or description, which every site version stores.
+/// Maximum length of a title or description, which every site version stores.
 const CAPTION_MAX: usize = 1_000;
 
 type SavedKey = SiteKey<SavedReportSpec>;

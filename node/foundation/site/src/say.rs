@@ -1,5 +1,5 @@
-//! Texts of a site that the exchange speaks. Parts that never change are spoken when the site is read;
-//! values come between them during a call.
+//! TTS prompts in a site file. Static parts are synthesised when the site is read; variables are inserted between them
+//! during the call.
 
 use strowger_api::SITE_SPOKEN;
 use strowger_audio::speech::tts::{Utterance, is_valid_voice_name};
@@ -39,25 +39,25 @@ pub(super) fn voice_name(text: Located<String>) -> Result<String, OperatorError>
     Ok(text.value)
 }
 
-/// A prompt as the list of changes shows it under `play`.
+/// Formats a prompt's `play` value for diffs.
 pub(super) fn format_play(prompt: &Prompt) -> String {
     let is_sound = prompt.text.is_none() && !prompt.file.is_empty();
     words::audio_hash(Some(&prompt.sound).filter(|_| is_sound))
 }
 
-/// A prompt as the list of changes shows it under `say`.
+/// Formats a prompt's `say` value for diffs.
 pub(super) fn format_say(prompt: &Prompt) -> String {
     words::optional(Some(prompt).filter(|prompt| prompt.text.is_some()))
 }
 
-/// A part of a text as it is written.
+/// A segment of a TTS template.
 enum Written<'t> {
     Words(&'t str),
-    /// The name of a value, and the way in which it is said: the text between two braces.
+    /// The text between braces: a variable name and an optional format.
     Value(&'t str),
 }
 
-/// The parts of a text; `None` if a brace lacks the other one.
+/// Splits a template into segments; `None` if its braces are unbalanced.
 fn parts(text: &str) -> Option<Vec<Written<'_>>> {
     let mut parts = Vec::new();
     for (place, piece) in text.split('{').enumerate() {
@@ -79,7 +79,7 @@ fn parts(text: &str) -> Option<Vec<Written<'_>>> {
     Some(parts)
 }
 
-/// A value that a text names, such as `total:money`, and how it is said.
+/// Parses a placeholder such as `total:money` into its variable name and format.
 fn value(written: &str) -> Result<(String, ValueKind), (String, String)> {
     let (name, word) = written.split_once(':').unwrap_or((written, "text"));
     let (name, word) = (name.trim(), word.trim());
@@ -97,7 +97,7 @@ fn value(written: &str) -> Result<(String, ValueKind), (String, String)> {
     Ok((name.to_owned(), kind))
 }
 
-/// Refuses a value that a voice cannot read by itself.
+/// Rejects formats that TTS cannot speak without a prompt set.
 fn readable(name: &str, kind: ValueKind) -> Result<(), (String, String)> {
     if !matches!(kind, ValueKind::Date | ValueKind::Time) {
         return Ok(());
@@ -110,9 +110,9 @@ fn readable(name: &str, kind: ValueKind) -> Result<(), (String, String)> {
 }
 
 impl SiteReader<'_> {
-    /// The sound of an utterance, with its length in ms.
+    /// Synthesises an utterance, and returns its audio and duration in ms.
     pub(super) fn synthesize(&mut self, utterance: &Utterance, place: &str) -> Result<(BlobId, u64), OperatorError> {
-        // No name of a file begins like this.
+        // The NUL prefix cannot collide with a file path.
         let name = format!("\0{} {}", utterance.voice, utterance.text);
         if let Some(known) = self.sounds.get(&name) {
             return Ok(*known);
@@ -131,7 +131,7 @@ impl SiteReader<'_> {
         Ok((id, ms))
     }
 
-    /// The sound of a text that stands in the place of a file, with its length in ms.
+    /// Synthesises a text given instead of an audio file, and returns its audio and duration in ms.
     pub(super) fn synthesize_static(&mut self, text: &str, place: &str) -> Result<(BlobId, u64), OperatorError> {
         check_length(text, place)?;
         if text.contains(['{', '}']) {
@@ -143,7 +143,7 @@ impl SiteReader<'_> {
         self.synthesize(&utterance, place)
     }
 
-    /// A text of a menu or flow.
+    /// Builds a TTS prompt for a menu or flow.
     pub(super) fn tts_prompt(&mut self, text: &Located<String>) -> Result<Prompt, OperatorError> {
         let fault = |(what, next): (String, String)| value_error(what, next, &text.place);
         check_length(&text.value, &text.place)?;
@@ -204,7 +204,7 @@ fn check_length(text: &str, place: &str) -> Result<(), OperatorError> {
     Err(value_error(what, next, place))
 }
 
-/// The values that menus and flows say, each with its menu or flow.
+/// The variables that TTS prompts speak, each with its menu or flow.
 pub(super) fn spoken_variables(site: &Site) -> impl Iterator<Item = (Script, &str)> {
     site.prompts().flat_map(|(script, prompt)| {
         let values = prompt.text.iter().flat_map(TextSpec::variable_names);

@@ -1,8 +1,8 @@
-//! The address of another program's page for a call, such as the customer's card in a company's own system.
-//! A site writes it with names in braces, which stand for values of the call.
+//! Screen pop URL templates, such as the customer's page in an external CRM. Placeholders in braces expand to call
+//! data.
 //!
-//! Callers choose some of these values. So each is escaped, and none may stand before the path: otherwise a
-//! caller could send the screens of agents to another host.
+//! Callers control some of these values, so each is percent-encoded and none may appear before the path. Otherwise a
+//! caller could redirect agents' browsers to another host.
 
 use std::collections::BTreeSet;
 
@@ -19,10 +19,10 @@ pub const NAMES: [&str; 6] = ["number", "call", "customer", "queue", "agent", "t
 /// The placeholders that every lead of a campaign has.
 pub const LEAD_NAMES: [&str; 2] = ["name", "external_id"];
 
-/// Says why a text is no such address.
+/// Validates a URL template.
 ///
 /// # Errors
-/// The mistake, in words that follow on the text.
+/// The reason, phrased to follow the URL in a message.
 pub fn check(address: &str) -> Result<(), String> {
     let rest = ["https://", "http://"];
     let rest = rest.iter().find_map(|scheme| address.strip_prefix(*scheme));
@@ -50,7 +50,7 @@ pub fn check(address: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Checks that each placeholder is built in, or one of the `variables` that stay with a call.
+/// Checks that each placeholder is built in, or one of the `variables` that are attached to the call.
 pub(crate) fn check_placeholders(urls: &[Located<String>], variables: &BTreeSet<&str>) -> Result<(), OperatorError> {
     let attached = variables.iter().copied().filter(|name| *name != CALLER && !is_private(name));
     let known: Vec<&str> = NAMES.into_iter().chain(LEAD_NAMES).chain(attached).collect();
@@ -64,15 +64,14 @@ pub(crate) fn check_placeholders(urls: &[Located<String>], variables: &BTreeSet<
     Ok(())
 }
 
-/// The address with the values for its names, each escaped (RFC 3986 §2.1). A name without a value
-/// becomes nothing.
+/// Expands the placeholders, percent-encoding each value (RFC 3986 §2.1). A missing value expands to an empty string.
 pub fn expand(address: &str, value: impl Fn(&str) -> Option<String>) -> String {
     let mut text = String::with_capacity(address.len());
     let mut rest = address;
     while let Some((before, behind)) = rest.split_once('{') {
         text.push_str(before);
         let (name, after) = behind.split_once('}').unwrap_or((behind, ""));
-        // These two would lead to another page, however they are escaped.
+        // Dot segments would change the path, even if percent-encoded.
         let value = value(name).filter(|value| !matches!(value.as_str(), "." | ".."));
         escape(&value.unwrap_or_default(), &mut text);
         rest = after;
@@ -81,7 +80,7 @@ pub fn expand(address: &str, value: impl Fn(&str) -> Option<String>) -> String {
     text
 }
 
-/// Adds a value to an address in such a way that no sign of it means anything there (RFC 3986 §2.1).
+/// Appends `value`, percent-encoding everything but unreserved characters (RFC 3986 §2.1).
 pub fn escape(value: &str, into: &mut String) {
     for byte in value.bytes() {
         match byte {

@@ -1,7 +1,6 @@
-//! Menus and flows of a site file.
+//! The `[[menu]]` and `[[flow]]` sections.
 //!
-//! A site is refused if a caller could be left without a way on, or be led in circles without pressing
-//! a key, or if a step of a flow is never reached.
+//! A site is rejected if its IVR has a dead end, a loop that needs no input, or an unreachable step.
 
 pub(super) mod accept;
 pub(super) mod attendant;
@@ -147,7 +146,7 @@ pub(super) struct FlowStepDraft {
     text: Option<String>,
 }
 
-/// The keys of a step of `steps`, beside those of [`record`].
+/// The keys of a flow step, in addition to those of [`record`].
 pub(super) const STEP: &[DraftKey] = &[
     DraftKey::bound(
         "play",
@@ -375,11 +374,9 @@ pub(super) const STEP: &[DraftKey] = &[
 ];
 
 struct Kind {
-    /// The key that only this kind has.
+    /// The key that identifies this kind of step.
     name: &'static str,
-    /// Keys that it must have.
     needs: &'static [&'static str],
-    /// Keys that it may have.
     takes: &'static [&'static str],
 }
 
@@ -387,7 +384,7 @@ const fn kind(name: &'static str, needs: &'static [&'static str], takes: &'stati
     Kind { name, needs, takes }
 }
 
-/// A sound or text that is answered with digits.
+/// A prompt that collects DTMF input.
 const QUESTION: Kind = kind(
     "ask",
     &["otherwise"],
@@ -422,7 +419,7 @@ fn is_question(part: &Part<'_, '_>) -> bool {
     is_written(QUESTION.name) || (is_heard && own.any(|name| is_written(name)))
 }
 
-/// Checks that a step does one thing, and has the keys for that.
+/// Checks that a step has exactly one action, and the keys that it requires.
 fn check_kind(part: &Part<'_, '_>) -> Result<(), OperatorError> {
     let fault = |what: String, next: String, place: String| Err(value_error(what, next, place));
     let mut kinds = KINDS.iter();
@@ -454,7 +451,7 @@ fn check_kind(part: &Part<'_, '_>) -> Result<(), OperatorError> {
     Ok(())
 }
 
-/// The step that a draft describes, once its keys were checked.
+/// Builds the step from a draft whose keys have been checked.
 fn step_of(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<FlowStep, OperatorError> {
     if draft.record.is_some() {
         return record::build_step(draft, part);
@@ -528,7 +525,7 @@ fn step_of(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<FlowStep, Operat
     })
 }
 
-/// The digits that answer a question. `is_open` says that the step names no right ones.
+/// The rule for free-form digit input. `is_unchecked` means that the step has no expected value.
 fn any_digits(
     digits: Option<(usize, usize)>,
     into: Option<String>,
@@ -555,7 +552,7 @@ pub(super) fn parse_digit_range(text: &Located<String>) -> Result<(usize, usize)
     })
 }
 
-/// A step as the list of changes shows it.
+/// Formats a step for diffs.
 fn step_words(step: &FlowStep) -> String {
     match step {
         FlowStep::Play(prompt) => heard_words(prompt),
@@ -644,7 +641,7 @@ impl SiteReader<'_> {
         Ok(Prompt { sound: self.audio(text)?, file: text.value.clone(), text: None })
     }
 
-    /// Where a menu or flow leads a caller who has pressed nothing.
+    /// Parses an IVR destination other than `repeat`.
     fn onward(&self, text: &Located<String>) -> Result<IvrTarget, OperatorError> {
         match text.value.as_str() {
             "back" => Ok(IvrTarget::Back),
@@ -737,8 +734,7 @@ impl SiteReader<'_> {
         Ok(step)
     }
 
-    /// Checks all menus and flows together: callers who press nothing must not be led in circles, and
-    /// values must be set by somebody.
+    /// Checks all menus and flows together for no-input loops, and for variables that no step sets.
     pub(super) fn check_scripts(&self) -> Result<(), OperatorError> {
         let place = |script: &Script| {
             let mut all = self.scripts.iter();
@@ -757,7 +753,7 @@ impl SiteReader<'_> {
             return Err(value_error(what, next, first.unwrap_or_default()));
         }
         if site.scripts().count() < self.scripts.len() {
-            // Values of those that could not be read are unknown.
+            // Some menus or flows failed to parse, so their variables are unknown.
             return Ok(());
         }
         if let Some((script, name)) = record::find_spoken_recording_id(site) {

@@ -40,10 +40,10 @@ impl SiteReader<'_> {
     }
 }
 
-/// Compares the script versions that campaigns pin in both sites.
+/// Checks that script versions pinned by a campaign in both sites are unchanged.
 ///
 /// # Errors
-/// One of them has changed.
+/// A pinned version has changed.
 pub fn check_pinned_scripts(before: &Site, new: &Site) -> Result<(), OperatorError> {
     for (name, campaign) in &new.records.campaigns {
         let Some(old) = before.campaign(name) else {

@@ -1,4 +1,4 @@
-//! Secret digits in a site file: what callers type in a flow or a talk so that nobody hears, records or stores it.
+//! Secure DTMF capture: input in a flow or a connected call that is masked, and never recorded or stored.
 
 use strowger_model::ids::LookUpName;
 use strowger_model::ivr::flow::lookup::{CALLER, CUSTOMER, placeholders};
@@ -18,7 +18,7 @@ type SecretKey = SiteKey<SecureDtmfSpec>;
 
 const CODE_LENGTH_MAX: usize = 12;
 
-/// The key that is looked up unless the site writes another one: the digits alone.
+/// The default lookup key: just the digits.
 const USUAL_KEY: &str = "{digits}";
 
 pub(super) const SECRET: &[SecretKey] = &[
@@ -118,7 +118,7 @@ pub(super) const SECRET: &[SecretKey] = &[
     .display_with(|spec| words::non_empty(&spec.code)),
 ];
 
-/// Checks a key in which the digits stand, and perhaps some of these values.
+/// Checks that a lookup key contains `{digits}`, and no placeholders other than `variables`.
 fn check_key(text: &Located<String>, values: &[&str]) -> Result<(), OperatorError> {
     let mut has_digits = false;
     for name in placeholders(&text.value) {
@@ -134,7 +134,7 @@ fn check_key(text: &Located<String>, values: &[&str]) -> Result<(), OperatorErro
     Err(invalid_value(text, "a valid lookup key for secure DTMF capture", "include {digits} in the key"))
 }
 
-/// The secret code that answers a question. `is_alone` says that the step asks for no value besides.
+/// Builds the rule for a fixed PIN. `is_pin_only` means that the step has neither `digits` nor `into`.
 pub(super) fn secret_code(
     code: Option<Located<String>>,
     is_alone: bool,
@@ -153,7 +153,7 @@ pub(super) fn secret_code(
     Err(invalid_value(&code, "a valid PIN", &next))
 }
 
-/// The keys with which a step of a flow says how secret digits are checked.
+/// The flow step keys that define how secure input is validated.
 pub(super) struct StepCheck {
     pub(super) digits: (usize, usize),
     pub(super) has_check_digit: bool,
@@ -181,7 +181,7 @@ impl StepCheck {
     }
 }
 
-/// Refuses keys in a question that only checked secret digits have.
+/// Rejects keys that apply only to validated secure input.
 pub(super) fn reject_check_keys(part: &Part<'_, '_>) -> Result<(), OperatorError> {
     let own = ["look_up", "key", "timeout_ms", "check_digit"].into_iter();
     let mut written = own.filter_map(|key| Some((key, part.key_location(key)?)));
@@ -193,7 +193,7 @@ pub(super) fn reject_check_keys(part: &Part<'_, '_>) -> Result<(), OperatorError
     Err(value_error(what, next, place))
 }
 
-/// Refuses secret digits with which nothing would be done.
+/// Rejects secure input that has neither a check digit nor a lookup.
 fn is_checked(check: &SecureDtmfCheck, part: &Part<'_, '_>) -> Result<(), OperatorError> {
     if check.has_check_digit || check.look_up.is_some() {
         return Ok(());
@@ -203,7 +203,7 @@ fn is_checked(check: &SecureDtmfCheck, part: &Part<'_, '_>) -> Result<(), Operat
     Err(value_error(what, next, part.location()))
 }
 
-/// Secret digits as the list of changes shows them.
+/// Formats a secure input check for diffs.
 pub(super) fn format_check(check: &SecureDtmfCheck) -> String {
     let place = check.look_up.as_ref();
     let place = place.map(|place| {
@@ -214,7 +214,7 @@ pub(super) fn format_check(check: &SecureDtmfCheck) -> String {
     format!("{least}-{most} secret check_digit {}{place}", check.has_check_digit)
 }
 
-/// Refuses a look-up if others could read secret digits on the way there.
+/// Rejects a lookup that would send secure input unencrypted.
 pub(super) fn require_secure_lookup(
     site: &Site,
     check: &SecureDtmfCheck,
@@ -250,7 +250,7 @@ impl SiteReader<'_> {
         insert_unique(secrets, "secret", &name, spec)
     }
 
-    /// Refuses a code that cannot be told from another one that phones dial in a talk.
+    /// Rejects a code that is ambiguous with another in-call feature code.
     fn refuse_code_twice(&self, own: &str, part: &Part<'_, '_>) -> Result<(), OperatorError> {
         let site = &self.read.site;
         let all = codes::in_call_codes(&site.codes).into_iter();
@@ -329,7 +329,7 @@ steps = [
         assert_eq!((place.look_up.as_str(), &*place.key), ("pins", USUAL_KEY));
     }
 
-    /// Each row: what is changed in the site above, into what, and words of the message.
+    /// The text to replace in the site above, its replacement, and a substring of the error.
     const MISTAKES: &[(&str, &str, &str)] = &[
         ("check_digit = true\n", "", "has no validation"),
         ("check_digit = true", "look_up = \"open\"", "secure input would be sent to this lookup unencrypted"),

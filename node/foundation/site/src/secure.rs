@@ -1,5 +1,4 @@
-//! Encryption of calls, as a site file says it for extensions and trunks, and the web pages that may be
-//! phones.
+//! Encryption keys for extensions and trunks, and allowed web origins.
 
 use std::net::Ipv6Addr;
 
@@ -110,7 +109,7 @@ fn embed_origin(text: &Located<String>) -> Result<String, OperatorError> {
     Err(invalid_value(text, "an origin that may embed the desktop", next))
 }
 
-/// True for a host as browsers write it into an origin, without its port.
+/// Whether `text` is the host part of a web origin, without a port.
 fn is_host(text: &str) -> bool {
     let inner = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
     let fits = |one: char| one.is_ascii_alphanumeric() || ".-".contains(one);
@@ -124,8 +123,8 @@ fn secure(text: &Located<String>) -> Result<EncryptionPolicy, OperatorError> {
     one_of(text, "a valid encryption mode", &EncryptionPolicy::ALL, EncryptionPolicy::as_str)
 }
 
-/// Refuses a trunk whose calls have to be encrypted and would be sent in the clear, and one whose far end could show
-/// no certificate.
+/// Rejects a trunk that requires encryption but has a non-TLS destination, or requires mutual TLS without a host to
+/// verify.
 pub(super) fn check_trunk(part: &Part<'_, '_>, spec: &TrunkSpec) -> Result<(), OperatorError> {
     let has_host = spec.registrar().is_some() || !spec.destinations.is_empty();
     if spec.shows_certificate && !(has_host && spec.secure == EncryptionPolicy::Required) {

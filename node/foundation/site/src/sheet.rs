@@ -8,10 +8,10 @@ use strowger_platform::fault::{OperatorError, code};
 /// A CSV file or workbook.
 #[derive(Clone, Copy, Debug)]
 pub struct Sheet<'s> {
-    /// Its name, for messages.
+    /// The file name, for messages.
     pub file: &'s str,
     pub bytes: &'s [u8],
-    /// If a client has converted it, the original numbers of the lines below the header.
+    /// The original line numbers of the data rows, if a client converted the file.
     pub lines: &'s [u64],
 }
 
@@ -76,7 +76,7 @@ impl<'s> Sheet<'s> {
         }
     }
 
-    /// The reader's advice may name CLI flags, which do not exist here.
+    /// Converts a table error, dropping hints about CLI flags that do not apply here.
     fn fault(self, error: Error) -> OperatorError {
         let place = error.location(self.file);
         let next = match error.next.split_once(", or ") {

@@ -1,23 +1,21 @@
-//! Letters in the place of digits: `1O20` with the letter O looks like an extension, and nobody can dial
-//! it.
+//! Detects letters typed instead of digits: `1O20`, with the letter O, looks like an extension but cannot be dialled.
 //!
-//! Names such as `b000` or `12b` are right, so a letter counts as a slip only if it stands behind a digit,
-//! looks like one, and so does everything else. A part behind `_` or `.` is a name of its own: `1_O20`.
+//! Names such as `b000` or `12b` are valid, so a letter counts as a typo only if it follows a digit, resembles one, and
+//! all other characters do too. A part after `_` or `.` is checked separately: `1_O20`.
 
 use strowger_platform::fault::{OperatorError, code};
 use strowger_platform::toml_reader::Located;
 
-/// Digits of a telephone number: with so many, a letter at the beginning is no name either.
+/// From this length, a name counts as a phone number, so a leading letter is a typo too.
 const NUMBER_DIGITS: usize = 7;
 
-/// Names with a doubtful letter that are told.
+/// Maximum number of possible typos reported.
 const DOUBTS_NAMED: usize = 8;
 
-/// The first digit of other scripts, each followed by its nine others: full width, Arabic, Persian and
-/// Hindi.
+/// The zero of other scripts, each followed by the digits 1 to 9: full-width, Arabic, Persian and Devanagari.
 const ZEROS: [char; 4] = ['\u{ff10}', '\u{660}', '\u{6f0}', '\u{966}'];
 
-/// The digit for which a sign may have been typed.
+/// The digit that a character resembles.
 fn digit(sign: char) -> Option<char> {
     let of_script = |zero: &char| {
         let value = u32::from(sign).checked_sub(u32::from(*zero))?;
@@ -25,14 +23,14 @@ fn digit(sign: char) -> Option<char> {
     };
     match sign {
         '0'..='9' => Some(sign),
-        // The letters of Latin, Greek and Russian look alike.
+        // Latin, Greek and Cyrillic homoglyphs.
         'O' | 'o' | '\u{39f}' | '\u{3bf}' | '\u{41e}' | '\u{43e}' => Some('0'),
         'I' | 'l' | '\u{399}' | '\u{406}' => Some('1'),
         _ => ZEROS.iter().find_map(of_script),
     }
 }
 
-/// The number that was meant, if digits and letters were mixed up in it.
+/// The intended number, if `text` has letters in place of digits.
 pub(super) fn suggest_number(text: &str) -> Option<String> {
     let is_sign = |one: char| "+*#.-_".contains(one);
     let read = text.chars().map(|one| digit(one).or_else(|| is_sign(one).then_some(one)));
@@ -47,7 +45,7 @@ pub(super) fn suggest_number(text: &str) -> Option<String> {
     text.split(['-', '_', '.']).any(has_slip).then_some(read)
 }
 
-/// Refuses a number in which digits and letters were mixed up.
+/// Rejects a number that has letters in place of digits.
 pub(super) fn check_typo(text: &Located<String>) -> Result<(), OperatorError> {
     let Some(meant) = suggest_number(&text.value) else {
         return Ok(());
@@ -58,8 +56,8 @@ pub(super) fn check_typo(text: &Located<String>) -> Result<(), OperatorError> {
     Err(OperatorError::new(code, what, next).at(text.place.clone()))
 }
 
-/// Names with a letter between digits that may have been meant as another digit, such as `10S0`. They may
-/// also be right, as that of a room on floor S. Says of the first ones which numbers they look like.
+/// Warns about names such as `10S0`, where a letter between digits may be a typo. They may also be intended, as for a
+/// room on floor S. Only the first few are reported.
 pub(super) fn typo_warnings<'n>(names: impl Iterator<Item = &'n str>) -> Vec<String> {
     let other = |one: char| match one {
         'S' => Some('5'),

@@ -15,7 +15,7 @@ use super::read::{Part, SiteReader, invalid_value, value_error};
 use super::webhook::{check_url, rejection_reason};
 use super::{bind, words};
 
-/// So many keys at the end of [`SMS`] apply only to HTTP gateways.
+/// The number of keys at the end of [`SMS`] that apply only to HTTP gateways.
 pub(super) const GATEWAY_KEYS: usize = 4;
 const FIELDS: [&str; 7] = ["from", "to", "text", "id", "status", "error", "sent_id"];
 

@@ -37,7 +37,7 @@ impl SiteReader<'_> {
         self.measured(path).map(|(id, _)| id)
     }
 
-    /// A sound with its length, ms. A text may stand in the place of its file.
+    /// Loads an audio file, or synthesises a TTS text given instead, and returns it with its duration in ms.
     fn measured(&mut self, path: &Located<String>) -> Result<(BlobId, u64), OperatorError> {
         if let Some(known) = self.sounds.get(&path.value) {
             return Ok(*known);
@@ -58,7 +58,7 @@ impl SiteReader<'_> {
         let stored = if bytes.len() <= limits::VERBATIM_WAV_BYTES_MAX && wav::is_baseline(bytes) {
             bytes.to_vec()
         } else {
-            // A small file can hold much sound.
+            // A small compressed file can expand to a lot of audio.
             let stored = clip.to_wav();
             let others = self.read.blobs.values().map(Vec::len).sum();
             check_total_size(others, stored.len()).map_err(|why| fault(why, "use shorter audio files"))?;
@@ -79,7 +79,7 @@ pub fn decode(name: &str, bytes: &[u8]) -> Result<Clip, OperatorError> {
     })
 }
 
-/// What to do about a file that cannot be decoded.
+/// The hint for a file that cannot be decoded.
 fn remedy(path: &str, error: &ClipError) -> String {
     let command = strowger_api::ffmpeg_command(path);
     if matches!(error, ClipError::TooLong { .. }) {
@@ -104,7 +104,7 @@ mod tests {
                     [tenant]\nname = \"t\"\ndomain = \"t.example\"\nmusic = \"tone\"\n";
         let flac = include_bytes!("../../../voice/media/tests/sounds/tone.flac").to_vec();
         let wav = Clip::from_file(&flac).expect("valid").to_wav();
-        // Both ways lead to the same sound.
+        // Both formats yield the same stored audio.
         for file in [flac, wav.clone()] {
             let files = BTreeMap::from([("tone".to_owned(), file)]);
             let read = read("site.toml", site, &files).expect("valid");

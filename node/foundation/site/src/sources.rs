@@ -1,4 +1,4 @@
-//! Networks from which the calls of trunks come, and who else may be there.
+//! Trunk source networks, and checks for other hosts in them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -14,11 +14,11 @@ use super::keys::TrunkKey;
 use super::read::{Part, invalid_value, value_error};
 use super::{range, words};
 
-/// The longest prefixes of public networks that count as wide, IPv4 and IPv6: more than 256 addresses, and more
-/// than one line.
+/// The longest IPv4 and IPv6 prefixes that count as wide for a public network: more than 256 addresses, or more than
+/// one subscriber line.
 const WIDE: (u8, u8) = (23, 63);
 
-/// Read by [`check`]. It changes nothing: it only says that somebody has thought about it.
+/// Read by [`check`]. It only acknowledges the risk, and has no other effect.
 pub(super) const ANYBODY: TrunkKey = TrunkKey::manual(
     "anybody_may_dial_out",
     "true",
@@ -28,7 +28,7 @@ pub(super) const ANYBODY: TrunkKey = TrunkKey::manual(
 .since(1)
 .requires("may_dial_out");
 
-/// A network, or a single address, which is written without `/32` too.
+/// Parses a CIDR network or a single address, for which `/32` is optional.
 pub(super) fn network(text: &Located<String>) -> Result<IpNet, OperatorError> {
     let address = text.value.parse::<IpAddr>().ok().map(IpNet::from);
     address.or_else(|| text.value.parse().ok()).ok_or_else(|| {
@@ -37,7 +37,7 @@ pub(super) fn network(text: &Located<String>) -> Result<IpNet, OperatorError> {
     })
 }
 
-/// Refuses a trunk over which half the world could call at the cost of the house.
+/// Rejects `may_dial_out` on a trunk with a wide public source network, which invites toll fraud.
 pub(super) fn check(part: &mut Part<'_, '_>, trunk: &TrunkSpec) -> Result<(), OperatorError> {
     let is_meant = part.flag("anybody_may_dial_out")?.unwrap_or(false);
     let mut sources = trunk.sources.iter();
@@ -62,8 +62,8 @@ fn is_wide(network: &IpNet) -> bool {
     network.prefix_len() <= most && !private.iter().any(|own| own.contains(network))
 }
 
-/// Warnings about trunks whose networks hold phones that are registered now, or service addresses; and about phones that
-/// would lose their service address.
+/// Warns about trunk source networks that contain registered phones or service addresses, and about phones that would
+/// lose their service address.
 pub fn warnings(state: &State, site: &Site) -> Vec<String> {
     let rows = state.registrations.values();
     let own = rows.filter(|row| row.tenant == site.tenant);
@@ -76,7 +76,7 @@ pub fn warnings(state: &State, site: &Site) -> Vec<String> {
     found
 }
 
-/// A warning for each service address that is not in a new site, while phones are registered there.
+/// Warns about each service address that the new site removes while phones are registered to it.
 fn stranded(state: &State, site: &Site) -> Vec<String> {
     let others = state.sites.values().map(|row| &*row.site);
     let others = others.filter(|other| other.tenant != site.tenant);

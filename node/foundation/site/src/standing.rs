@@ -1,4 +1,4 @@
-//! The worth of customers as a site file says it: their values and segments, and how each tier is served.
+//! Customer segmentation: the `[[value]]`, `[[segment]]` and `[[tier]]` sections.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ type ValueKey = SiteKey<ValueSpec>;
 type SegmentKey = SiteKey<SegmentSpec>;
 
 const WEIGHT_MAX: u64 = 1_000_000;
-/// Sections on which the names in formulas depend.
+/// Sections that define the names used in formulas.
 const NAMING: [&str; 6] = ["field", "kind", "case", "tier", "client", "value"];
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -177,13 +177,13 @@ pub(super) const SEGMENT: &[SegmentKey] = &[
     .requires("offer"),
 ];
 
-/// A fault in the formula that stands at `key`.
+/// Converts an error in the formula at `key`.
 fn told(key: &str, fault: formula::FormulaError, text: &Located<String>) -> OperatorError {
     let what = format!("`{key}`, character {}: {}", fault.at, fault.what);
     value_error(what, fault.next, &text.place)
 }
 
-/// The form of what a formula gives. If it has a fault that was told already, any will do.
+/// The result type of a formula, or the default if the formula has an error that was already reported.
 fn form(formula: &Formula, site: &Site, text: &Located<String>) -> Result<ValueForm, OperatorError> {
     let Some(kind) = formula.result_type(&BaseSchema(site)) else {
         return Ok(ValueForm::default());
@@ -201,7 +201,7 @@ fn form(formula: &Formula, site: &Site, text: &Located<String>) -> Result<ValueF
 }
 
 impl SiteReader<'_> {
-    /// Reads the formula at `key`. All faults in it are noted, and the first one is returned.
+    /// Parses and checks the formula at `key`. Records all its errors and returns the first.
     pub(super) fn formula(
         &mut self,
         key: &str,
@@ -210,7 +210,7 @@ impl SiteReader<'_> {
     ) -> Result<Formula, OperatorError> {
         let formula = Formula::parse(&text.value).map_err(|fault| told(key, fault, text))?;
         if self.noted.has_errors_in(&NAMING) {
-            // A name may be unknown only because its section has a mistake.
+            // Skip the check: a name may be unknown only because its section has an error.
             return Ok(formula);
         }
         let faults = check(&formula, &self.read.site).into_iter();
@@ -280,7 +280,7 @@ pub(super) fn tiers(site: &Site) -> BTreeMap<String, Tier> {
     site.tiers.iter().map(tier).collect()
 }
 
-/// The segments of a site, for people.
+/// One human-readable summary line per segment.
 pub(super) fn describe(site: &Site) -> Vec<String> {
     let line = |segment: &SegmentSpec| {
         let when = segment.when.as_ref();

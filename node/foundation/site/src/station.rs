@@ -1,4 +1,4 @@
-//! `[[station]]`: the places that take appointments.
+//! `[[station]]`: service stations with bookable appointment slots.
 
 use strowger_model::crm::case::appointment::StationSpec;
 use strowger_model::limits::DAY_MS;

@@ -94,7 +94,7 @@ const CALLS: &[StreamKey] = &[StreamKey::bound(
 )
 .since(2)];
 
-/// Bots and streams that get no audio, or get it unencrypted.
+/// Warns about bots and streams that receive no audio, or receive it unencrypted.
 pub(super) fn warnings(site: &Site) -> Vec<String> {
     let mut found = Vec::new();
     for name in site.bots.keys() {
@@ -119,7 +119,7 @@ pub(super) fn warnings(site: &Site) -> Vec<String> {
 fn websocket_url(text: Located<String>) -> Result<String, OperatorError> {
     let uri: Uri = text.value.parse().unwrap_or_default();
     let host = uri.host().unwrap_or_default();
-    // This excludes a login and an invalid port.
+    // Comparing with the rebuilt authority rejects user info and invalid ports.
     let authority = uri.port_u16().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
     let is_valid = matches!(uri.scheme_str(), Some("ws" | "wss"))
         && !host.is_empty()

@@ -1,5 +1,5 @@
-//! Sections whose keys stand in several tables, because these are about different things. The reader, the list
-//! of changes and the reference take them from here.
+//! Sections whose keys are split across several tables by topic. The parser, diffs and the reference all use these
+//! lists.
 
 use strowger_model::site::{CampaignSpec, ClientSpec};
 

@@ -1,4 +1,4 @@
-//! Destinations as a site file names them, such as `queue:main`.
+//! Parses routing targets, such as `queue:main`.
 
 use strowger_model::ids::{Extension, FlowName, MailboxName, MenuName, QueueName};
 use strowger_model::site::{Script, Target};
@@ -15,7 +15,7 @@ impl SiteReader<'_> {
         }
     }
 
-    /// The target of a way out of a queue. Queues may be defined later in the file.
+    /// Parses a queue exit target. The queue that it names may be defined later in the file.
     pub(super) fn exit_target(&mut self, text: &Located<String>) -> Result<Target, OperatorError> {
         let Some(("queue", name)) = text.value.split_once(':') else {
             return self.target_but_queue(text, "a valid destination");
@@ -37,7 +37,7 @@ impl SiteReader<'_> {
         }
     }
 
-    /// How to write a target, first of all the ones that have this name.
+    /// The hint for an invalid target, suggesting objects with this name first.
     pub(super) fn target_hint(&self, name: &str) -> String {
         let name = name.trim();
         let site = &self.read.site;
@@ -59,7 +59,7 @@ impl SiteReader<'_> {
         }
     }
 
-    /// A menu, flow or mailbox. It is also found while its own section has not been read yet.
+    /// Resolves a menu, flow, mailbox or fax line, even if its section has not been read yet.
     fn script_named(&self, script: Script, place: &str) -> Result<Target, OperatorError> {
         let known = self.scripts.iter().map(|one| &one.value);
         match &script {
@@ -88,7 +88,7 @@ impl SiteReader<'_> {
         Ok(Target::Script(script))
     }
 
-    /// A flow. It is also found while its own section has not been read yet.
+    /// Resolves a flow, even if its section has not been read yet.
     pub(super) fn flow_named(&self, text: &Located<String>) -> Result<FlowName, OperatorError> {
         let name = FlowName::from(text.value.as_str());
         self.script_named(Script::Flow(name.clone()), &text.place)?;

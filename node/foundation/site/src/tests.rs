@@ -1,4 +1,4 @@
-//! Tables of good and bad site files.
+//! Tests for valid and invalid site files.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -134,7 +134,7 @@ fn the_documented_site_is_read() {
     assert_eq!(site.tiers.get("vip"), Some(&100));
     let numbering = (&*site.numbering.trunk_prefix, &*site.numbering.area);
     assert_eq!(numbering, ("0", "10"), "as usual unless written");
-    // The other one is the table of extensions.
+    // The other blob is the extension table.
     assert_eq!(site.blobs.len(), 2, "the same sound twice is one blob");
     assert_eq!(site.routes.first().map(|route| route.prefix.as_str()), Some("99"));
     let queue = site.queues.get(&QueueName::from("main")).expect("queue");

@@ -1,5 +1,4 @@
-//! Queue treatment in a site file: announcements, marketing messages, keys
-//! and callbacks.
+//! Queue treatment keys: announcements, marketing messages, DTMF options and callbacks.
 
 use strowger_model::ids::QueueName;
 use strowger_model::ivr::speech::DtmfDigit;
@@ -12,7 +11,7 @@ use super::keys::QueueKey;
 use super::read::{Part, SiteReader, invalid_value, value_error};
 use super::{bind, words};
 
-/// The treatment of waiting callers, and the ways out.
+/// Keys for the treatment of waiting callers, and for queue exits.
 pub(super) const TREATMENT: &[QueueKey] = &[
     QueueKey::text("language", "\"en\"", super::language::MEANING, |reading, queue, text| {
         queue.treatment.language = reading.prompt_language(&text)?;
@@ -212,7 +211,7 @@ fn callback(queue: &mut QueueSpec) -> &mut Callback {
     queue.treatment.callback.get_or_insert_with(usual)
 }
 
-/// Checks what the keys of a queue say together.
+/// Checks a queue's treatment keys against each other.
 pub(super) fn check(queue: &QueueSpec, part: &Part<'_, '_>) -> Result<(), OperatorError> {
     let treatment = &queue.treatment;
     let fault = |key: &str, what: &str, next: &str| {

@@ -1,4 +1,4 @@
-//! Trunks of a site file.
+//! The `[[trunk]]` section.
 
 use strowger_dialplan::directory::routable_number;
 use strowger_dialplan::numbering;
@@ -155,7 +155,7 @@ impl SiteReader<'_> {
         insert_unique(&mut self.read.site.trunks, "trunk", &name, spec)
     }
 
-    /// The target `outside:NUMBER`, with the number as a route takes it.
+    /// Parses an `outside:NUMBER` target, normalising the number for its route.
     pub(super) fn external_target(&self, text: &Located<String>, wanted: &str) -> Result<Target, OperatorError> {
         if !text.value.starts_with("outside:") {
             return Err(invalid_value(text, wanted, &self.target_hint(&text.value)));
@@ -163,7 +163,7 @@ impl SiteReader<'_> {
         self.outside_number(text).map(Target::Outside)
     }
 
-    /// A number with or without `outside:`, as a route takes it.
+    /// Parses an external number, with or without `outside:`, and normalises it for its route.
     pub(super) fn outside_number(&self, text: &Located<String>) -> Result<String, OperatorError> {
         let number = text.value.strip_prefix("outside:").unwrap_or(&text.value);
         slips::check_typo(&text.with_value(number.to_owned()))?;
@@ -197,11 +197,10 @@ impl SiteReader<'_> {
     }
 }
 
-/// Reads a list whose entries may end in ` weight=N`.
+/// Parses a list whose entries may end in ` weight=N`.
 ///
 /// # Errors
-/// A bad weight, an entry that `read` refuses, or one that is there twice, each with its
-/// line.
+/// An invalid weight, an entry that `read` rejects, or a duplicate entry.
 fn choices<T: PartialEq>(
     texts: &[Located<String>],
     read: impl Fn(&Located<String>) -> Result<T, OperatorError>,
@@ -251,7 +250,7 @@ fn caller_id(text: &Located<String>) -> Result<CallerId, OperatorError> {
     if text.value == "pass" {
         return Ok(CallerId::default());
     }
-    // As for an extension.
+    // A bare number is a fixed caller ID, as on an extension.
     if let Some(number) = numbering::strip_separators(&text.value).filter(|number| is_number(number)) {
         return Ok(CallerId::Fixed(number));
     }

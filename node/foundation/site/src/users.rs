@@ -1,4 +1,4 @@
-//! Extension tables that the site file names, and the per-extension name and caller ID.
+//! Extension tables referenced by the site file, and the per-extension name and caller ID.
 
 use std::collections::BTreeSet;
 
@@ -62,7 +62,7 @@ pub(super) fn read_table(site: &Site, file: &str, bytes: &[u8]) -> Result<(Vec<U
         sheet.read(site, &pbx::extensions(), pbx::require_extensions, limits::EXTENSIONS_MAX, |table, row| {
             let mut user = User::read(table, row)?;
             user.defer_follow_me();
-            // A site that already names an export must not start recording with an upgrade.
+            // An upgrade must not start recording for a site that already references a PBX export.
             if let Some(rule) = user.record.take_if(|_| !table.has("record")) {
                 user.notes.push(format!("recording columns ignored: add a `record` column with \"{rule}\""));
             }
@@ -134,8 +134,7 @@ impl SiteReader<'_> {
         Ok(())
     }
 
-    /// The digits of a number that people outside are shown. Whether it is one of the company is checked
-    /// when all are known.
+    /// Normalises an outbound caller ID. That it belongs to the site is checked once all numbers are known.
     pub(super) fn external_caller_id(&mut self, text: Located<String>) -> Result<String, OperatorError> {
         let digits = numbering::strip_separators(&text.value);
         let digits = digits.filter(|digits| numbering::is_number(digits));
@@ -145,10 +144,10 @@ impl SiteReader<'_> {
         Ok(digits)
     }
 
-    /// Checks that extensions show numbers of the company, so that nobody is shown somebody else's.
+    /// Checks that every outbound caller ID is one of the site's own numbers, to prevent spoofing.
     pub(super) fn check_caller_ids(&self) -> Result<(), OperatorError> {
         let site = &self.read.site;
-        // The directory takes time to build, and most sites need none.
+        // Building the directory is expensive, and most sites do not need it.
         if self.shown.is_empty() {
             return Ok(());
         }

@@ -1,4 +1,4 @@
-//! The way of an imagined caller through a menu or flow, by the code that leads real callers.
+//! Simulates a caller's path through a menu or flow, using the same IVR engine as real calls.
 
 use strowger_api as api;
 use strowger_audio::speech::system_prompts::render_site_text;
@@ -13,7 +13,7 @@ use strowger_model::ivr::flow::{ExpectedInput, IsOpen, IvrAction, MenuAnswer, Sc
 use strowger_model::ivr::speech::DtmfDigit;
 use strowger_model::site::{Script, Site, Target};
 
-/// The menu or flow with this name. `menu:` or `flow:` may stand before it; a menu is found first.
+/// Finds a menu or flow by name, with an optional `menu:` or `flow:` prefix. Menus take precedence.
 pub fn find_script(site: &Site, name: &str) -> Option<Script> {
     site.scripts().find(|script| {
         let full = script.to_string();
@@ -22,14 +22,14 @@ pub fn find_script(site: &Site, name: &str) -> Option<Script> {
     })
 }
 
-/// Heard while something is looked up.
+/// The prompt reported during a lookup.
 const SILENCE: &str = "silence";
 
 #[derive(Clone, Debug)]
 pub enum SimulatedLookup {
-    /// By a step of a flow.
+    /// A flow's lookup step.
     Value(LookupRequest),
-    /// To check secret digits.
+    /// Validation of secure DTMF input.
     Secret(SecretCheckRequest),
 }
 
@@ -38,9 +38,9 @@ pub type LookupFn<'a> = &'a dyn Fn(&SimulatedLookup) -> MenuAnswer;
 #[derive(Clone, Debug, Default)]
 pub struct SimulatedCaller {
     pub number: Option<String>,
-    /// The keys that the caller presses, and nothing more behind them. A comma stands for a pause.
+    /// The DTMF digits that the caller sends, with a comma for each pause. No input follows them.
     pub keys: String,
-    /// The caller says nothing where a flow records.
+    /// Whether the caller stays silent in `record` steps.
     pub is_silent: bool,
     /// Call data from the carrier.
     pub data: Variables,
@@ -48,7 +48,7 @@ pub struct SimulatedCaller {
     pub bot: BotReport,
 }
 
-/// The values that [`bot_result`] accepts.
+/// The error hint that lists the values that [`parse_bot_result`] accepts.
 pub const BOT_RESULTS: &str = "use completed, failed, or a handover destination such as queue:main";
 
 pub fn bot_result(text: &str) -> Option<BotStatus> {
@@ -60,14 +60,14 @@ pub fn bot_result(text: &str) -> Option<BotStatus> {
     }
 }
 
-/// True if the text is what a [`SimulatedCaller`] can press: keys of a telephone, with commas for pauses.
+/// Whether `text` is valid [`SimulatedCaller`] input: DTMF digits, with commas for pauses.
 pub fn is_dtmf_sequence(text: &str) -> bool {
     let is_key = |key: char| [',', ' '].contains(&key) || DtmfDigit::parse(key).is_some();
     text.chars().all(is_key)
 }
 
-/// Leads a caller through a menu or flow. Secret codes are not shown, and texts with their values in
-/// words.
+/// Runs a simulated caller through a menu or flow. The trace masks secure input, and shows TTS prompts with their
+/// variables rendered as words.
 pub fn simulate(
     site: &Site,
     script: Script,
@@ -179,8 +179,7 @@ fn mock_bot(
     Some((step, next.unwrap_or(IvrAction::Ends)))
 }
 
-/// Leads the caller on where the own words are recorded or heard. Returns what comes next, and whether the
-/// caller has said something.
+/// Advances through recording and playback. Returns the next action, and whether the caller spoke.
 fn spoken(
     run: &mut ScriptRun,
     mut next: IvrAction,
@@ -202,7 +201,7 @@ fn spoken(
     (next, speaks)
 }
 
-/// The step in which this was looked up.
+/// The trace entry for a lookup.
 fn looked_up(script: &Script, asked: &str, answer: &MenuAnswer) -> api::FlowTestStep {
     let outcome = match answer {
         MenuAnswer::Found(_) => "found",
@@ -221,7 +220,7 @@ fn looked_up(script: &Script, asked: &str, answer: &MenuAnswer) -> api::FlowTest
     }
 }
 
-/// Checks secret digits. Returns the answer that a flow learns, and the step of a look-up, if there was one.
+/// Validates secure input. Returns the result that the flow sees, and the trace entry for any lookup.
 fn checked(
     (script, expects): (&Script, &ExpectedInput),
     digits: &SecretDigits,
@@ -241,7 +240,7 @@ fn checked(
     }
 }
 
-/// The answer to a prompt that the next keys make.
+/// Feeds the next group of digits to the collector, and returns the collected input.
 fn answer<'k>(
     answering: &mut DigitCollector,
     expects: &ExpectedInput,
@@ -252,7 +251,7 @@ fn answer<'k>(
         let keys = if answering.has_partial_input() { "" } else { given.next().unwrap_or_default() };
         answering.prompt_finished();
         for key in keys.chars().filter_map(DtmfDigit::parse) {
-            // Keys behind an answer are kept for the next question.
+            // Digits after a complete input are buffered as type-ahead for the next prompt.
             let complete = answering.push_digit(key, Some(expects));
             answer = answer.or(complete);
         }
@@ -330,7 +329,7 @@ steps = [
 ]
 "#;
 
-    /// The prompts with their answers, and where the call goes on.
+    /// Each prompt with its input, followed by the destination.
     fn walked(name: &str, keys: &str, is_open: bool) -> String {
         let sound = include_bytes!("../../../demo/hello.wav");
         let files = ["menu.wav", "hello.wav", "order.wav", "code.wav", "again.wav"];

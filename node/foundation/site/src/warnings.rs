@@ -1,5 +1,5 @@
-//! Things in a valid site that may do harm. They are told when the site is checked and when it is applied,
-//! and keep nobody from applying it.
+//! Warnings about risky settings in a valid site. They are reported when the site is checked or applied, and never
+//! block it.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -34,7 +34,7 @@ pub fn warnings(site: &Site) -> Vec<String> {
     found
 }
 
-/// Addresses that wait for e-mails in vain where the node file names no mail server.
+/// The warning for e-mail recipients, for use when the node file has no SMTP server.
 pub fn missing_smtp_warning(site: &Site) -> Option<String> {
     let reports = site.reports.values().flat_map(|report| &report.email);
     let mailboxes = site.mailboxes.all.values();
@@ -52,7 +52,7 @@ pub fn missing_smtp_warning(site: &Site) -> Option<String> {
     ))
 }
 
-/// A site whose phones reach the world, but no emergency service.
+/// Warns about a site with outbound trunks but no emergency numbers.
 fn helpless(site: &Site) -> Option<String> {
     let mut trunks = site.trunks.values();
     let leads_out = trunks.any(|trunk| !trunk.destinations.is_empty());
@@ -63,7 +63,7 @@ fn helpless(site: &Site) -> Option<String> {
     })
 }
 
-/// Ring groups that nobody can call. Their names are no numbers, though they may look so.
+/// Warns about unreachable ring groups. A group name cannot be dialled, even if it looks like a number.
 fn unled(site: &Site) -> Vec<String> {
     let reached = describe::reachable_targets(site);
     let groups = site.ring_groups.keys();
@@ -73,7 +73,7 @@ fn unled(site: &Site) -> Vec<String> {
     told.collect()
 }
 
-/// Queues that call back, by key or for messages, while no route takes the numbers of callers outside.
+/// Warns about queues with callbacks, by DTMF or for voicemail, that no outbound route can place.
 fn not_called_back(site: &Site) -> Vec<String> {
     if site.trunks.is_empty() {
         return Vec::new();
@@ -105,8 +105,8 @@ fn not_called_back(site: &Site) -> Vec<String> {
     told.collect()
 }
 
-/// A site that does not say where it is. Every number with a country code is closed there, and numbers at a
-/// premium inside the country are open, because nobody knows them.
+/// Warns about a site without a country, which bars every number with a country code and cannot recognise domestic
+/// premium-rate numbers.
 fn nowhere(site: &Site) -> Option<String> {
     let is_nowhere = site.numbering.country.is_empty() && !site.routes.is_empty();
     (is_nowhere && limit::custom_rules(site).is_empty()).then(|| {
@@ -117,12 +117,12 @@ fn nowhere(site: &Site) -> Option<String> {
     })
 }
 
-/// Own numbers that a carrier would be shown as they stand, though it wants another form, because nobody can tell their
-/// country or area.
+/// Warns about caller IDs that cannot be converted to a trunk's `dial_as` format, because their country or area is
+/// unknown.
 fn incomplete(site: &Site) -> Vec<String> {
     let extensions = site.extensions.values();
     let own: BTreeSet<&String> = extensions.filter_map(|spec| spec.caller_id.as_ref()).collect();
-    // A trunk without a rule leads to another exchange of the house, which is shown extensions.
+    // A trunk without a caller ID rule connects to another internal PBX, and presents extension numbers.
     let wants = |trunk: &TrunkSpec| {
         let has_form = trunk.dial_as != DialFormat::AsDialled;
         has_form && !trunk.destinations.is_empty() && trunk.caller_id != CallerId::default()
@@ -149,8 +149,8 @@ fn incomplete(site: &Site) -> Vec<String> {
     told.collect()
 }
 
-/// IPv4 addresses that no IPv6 address accompanies. Calls there have no address of ours for the sound of a phone
-/// that has only IPv6.
+/// Warns about IPv4 service addresses without a paired IPv6 address. Their calls have no media address for IPv6-only
+/// phones.
 fn unaccompanied(site: &Site) -> Option<String> {
     let networks = site.addresses_by_network();
     let all = networks.first()?;
@@ -167,8 +167,8 @@ fn unaccompanied(site: &Site) -> Option<String> {
     })
 }
 
-/// Extensions that phones cannot dial, because they are emergency numbers. Their phones work otherwise, and
-/// ranges such as 100-199 have some, so that they are not refused.
+/// Warns about extensions that are shadowed by emergency numbers. This is not an error: their phones otherwise work,
+/// and ranges such as 100-199 include some.
 fn unreachable(site: &Site) -> Option<String> {
     let extensions = site.extensions.keys().map(Extension::as_str);
     let taken = extensions.filter(|extension| emergency_service(site, extension).is_some());

@@ -60,7 +60,7 @@ pub(super) const TURN: &[TurnKey] = &[
     .since(2),
 ];
 
-/// Validates by RFC 7065 §3.1. One invalid URI would make browsers fail every call.
+/// Validates a URI per RFC 7065 §3.1. One invalid URI would make browsers fail every call.
 fn turn_uri(text: Located<String>) -> Result<String, OperatorError> {
     let (scheme, rest) = text.value.split_once(':').unwrap_or_default();
     let server = rest.strip_suffix("?transport=udp").or(rest.strip_suffix("?transport=tcp")).unwrap_or(rest);

@@ -1,4 +1,4 @@
-//! Addresses to which events are sent, as a site file names them.
+//! The `[[webhook]]` section.
 
 use std::net::IpAddr;
 
@@ -98,7 +98,7 @@ pub(super) fn check_url(text: &Located<String>) -> Result<(), OperatorError> {
     Err(invalid_value(text, "a valid destination URL", next))
 }
 
-/// Why nothing is sent to an address, and what to do about that. `inside` as in [`WebhookSpec`].
+/// The error and hint if a URL is unencrypted or private. `allow_private` is as in [`WebhookSpec`].
 pub(super) fn rejection_reason(url: &str, inside: bool) -> Option<(&'static str, &'static str)> {
     let uri: Uri = url.parse().unwrap_or_default();
     let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);

@@ -1,5 +1,5 @@
-//! Values of `[cluster]` and `[tenant]`: service addresses, the domain, digest algorithms, and what
-//! agents know of supervisors who listen.
+//! Parsers for `[cluster]` and `[tenant]` values: service addresses, the domain, digest algorithms and monitoring
+//! visibility.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -82,7 +82,7 @@ pub(super) fn service_addresses(texts: &[Located<String>]) -> Result<Vec<IpAddr>
         }
         addresses.push(address);
     }
-    // Each IPv6 address goes where its IPv4 address goes.
+    // Each IPv6 address fails over with its paired IPv4 address.
     let four = addresses.iter().filter(|one| one.is_ipv4()).count();
     let mut six = addresses.iter().zip(texts).filter(|(one, _)| one.is_ipv6());
     if let Some((address, text)) = six.nth(four).filter(|_| four > 0) {
@@ -134,7 +134,7 @@ pub(super) fn domain(text: &Located<String>) -> Result<String, OperatorError> {
     Ok(text.value.to_ascii_lowercase())
 }
 
-/// The algorithms of a list; the usual one when it is empty.
+/// Parses a list of digest algorithms; an empty list yields the default.
 pub(super) fn digest_algorithms(texts: &[Located<String>]) -> Result<Vec<DigestAlgorithm>, OperatorError> {
     let mut digest = Vec::with_capacity(texts.len());
     for text in texts {

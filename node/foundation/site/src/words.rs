@@ -1,4 +1,4 @@
-//! Values of a site as the list of changes shows them.
+//! Formats site values for diffs and messages.
 
 use std::fmt::Display;
 
@@ -20,7 +20,7 @@ pub(super) fn list(items: impl IntoIterator<Item = impl Display>) -> String {
     if words.is_empty() { "none".to_owned() } else { words.join(",") }
 }
 
-/// The one or the other, such as `a, b or c`.
+/// Joins alternatives, as in `a, b or c`.
 pub(super) fn join_or(words: &[String]) -> String {
     match words.split_last() {
         Some((last, [])) => last.clone(),
@@ -29,18 +29,18 @@ pub(super) fn join_or(words: &[String]) -> String {
     }
 }
 
-/// The first digits of the hash of a long text: enough to see that it changed.
+/// A short hash of a long text, enough to show that it changed.
 pub(super) fn short_hash(text: &str) -> String {
     let hash = blake3::hash(text.as_bytes()).to_hex();
     hash.chars().take(8).collect()
 }
 
-/// A secret, which is never shown.
+/// Shows only whether a secret is set.
 pub(super) fn secret(is_there: bool) -> String {
     optional(is_there.then_some("encrypted"))
 }
 
-/// A codec as people write it in a site.
+/// A codec's name in the site file.
 pub(super) fn codec(codec: Codec) -> &'static str {
     match codec {
         Codec::Pcma => "alaw",
@@ -50,7 +50,7 @@ pub(super) fn codec(codec: Codec) -> &'static str {
     }
 }
 
-/// The first digits of a sound's hash: enough to see that it changed.
+/// A short hash of an audio file, enough to show that it changed.
 pub(super) fn audio_hash(blob: Option<&BlobId>) -> String {
     optional(blob.map(|blob| blob.to_string().chars().take(13).collect::<String>()))
 }

@@ -1,5 +1,4 @@
-//! The parts of a site that help agents in their talks: outcomes, scripts, usual questions, the cities of
-//! numbers, and the page of another program.
+//! Agent desktop sections: outcomes, agent scripts, FAQs, city names and screen pop URLs.
 
 use std::collections::BTreeSet;
 
@@ -73,7 +72,7 @@ pub(super) const GUIDE: &[GuideKey] = &[
     .requires("version"),
 ];
 
-/// A step as the list of changes shows it. What the agent says there may be long.
+/// Formats a step for diffs. Its text may be long, so it is hashed.
 fn step_words(step: &AgentScriptStep) -> String {
     format!("{} {}", step.id, words::short_hash(&format!("{step:?}")))
 }
@@ -124,7 +123,7 @@ pub(super) const CITY: &[NameKey] = &[
     NameKey::manual("name", "\"Fürstenwalde\"", "city name shown to agents").since(1).required(),
 ];
 
-/// Whether the agents of a queue choose an outcome.
+/// The queue's outcome policy.
 pub(super) const RULE: QueueKey = QueueKey::text(
     "outcome",
     "\"forced\"",
@@ -149,7 +148,7 @@ pub(super) const SCRIPT: QueueKey =
     })
     .since(1);
 
-/// The page that a queue opens.
+/// The queue's screen pop URL.
 pub(super) const POP: QueueKey = QueueKey::text(
     "pop",
     "\"https://crm.example/?phone={number}&call={call}\"",
@@ -164,7 +163,7 @@ pub(super) const POP: QueueKey = QueueKey::text(
 .since(1)
 .display_with(|queue| words::optional(queue.pop.as_ref()));
 
-/// The address of a page that agents' screens can open.
+/// Validates a screen pop URL.
 pub(super) fn page_url(text: Located<String>) -> Result<String, OperatorError> {
     let why = match screen_pop_url::check(&text.value) {
         Err(why) => why,
@@ -176,13 +175,13 @@ pub(super) fn page_url(text: Located<String>) -> Result<String, OperatorError> {
     Err(value_error(what, next, text.place))
 }
 
-/// True for an outcome like `complaint/late delivery` below `complaint`.
+/// Whether `outcome` is nested under `parent`, as `complaint/late delivery` is under `complaint`.
 fn is_below(one: &str, other: &str) -> bool {
     let rest = one.strip_prefix(other);
     rest.is_some_and(|rest| rest.starts_with('/'))
 }
 
-/// Refuses a list that has more than `most` entries.
+/// Rejects a list with more than `max` entries.
 fn few(count: usize, most: usize, what: &str, place: String) -> Result<(), OperatorError> {
     if count <= most {
         return Ok(());
@@ -192,7 +191,7 @@ fn few(count: usize, most: usize, what: &str, place: String) -> Result<(), Opera
 }
 
 impl SiteReader<'_> {
-    /// The name of a script that the site has.
+    /// Checks that the agent script exists.
     pub(super) fn agent_script_named(&self, text: Located<String>) -> Result<String, OperatorError> {
         let known = self.read.site.workplace.guides.keys();
         let known = known.map(String::as_str);
@@ -290,7 +289,7 @@ impl SiteReader<'_> {
         for mut part in parts {
             let mut choice = self.read_keys(&[GUIDE_CHOICE], &mut part)?;
             let label = read_label(&mut part, "label")?;
-            // Records name the answer that was chosen by its label.
+            // Records identify the chosen answer by its label.
             if choices.iter().any(|other| other.label == label.value) {
                 return Err(duplicate("choice", &label));
             }
@@ -336,11 +335,11 @@ impl SiteReader<'_> {
     }
 }
 
-/// Puts the usual questions into a file of their own.
+/// Moves the FAQ entries into a separate blob.
 pub(super) fn extract_faqs(read: &mut ParsedSite) {
     let workplace = &mut read.site.workplace;
     let entries = std::mem::take(&mut workplace.faq);
-    // Texts always have a form in JSON.
+    // Serialising strings to JSON cannot fail.
     let Ok(bytes) = serde_json::to_vec(&entries) else {
         return;
     };
@@ -358,7 +357,7 @@ fn faq_schema() -> Schema {
         Field::new("question", "questions frage 问题"),
         Field::new("answer", "answers antwort 答案 回答"),
         Field::new("keywords", "keyword tags stichwörter stichworte 关键词"),
-        // A counter in `faq export`, which is not read back and merits no warning.
+        // A counter column from `faq export`, which is ignored without a warning.
         Field::new("opened", ""),
     ])
 }
@@ -385,7 +384,7 @@ mod tests {
 
     use super::super::{ParsedSite, read};
 
-    /// The usual questions as each node has them.
+    /// The FAQ entries as stored on each node.
     fn questions(read: &ParsedSite) -> Vec<FaqEntry> {
         let file = read.site.workplace.questions.expect("there are some");
         let entries = serde_json::from_slice(&read.blobs[&file.blob]);

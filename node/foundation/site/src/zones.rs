@@ -29,8 +29,8 @@ pub(super) fn read(site: &mut Site, part: &mut Part<'_, '_>) -> Result<(), Opera
     Ok(())
 }
 
-/// The preferences without effect in this cluster, each with the reason. They are no errors, because a zone's nodes may
-/// join later.
+/// The zone preferences that have no effect in this cluster, each with the reason. They are not errors, because a
+/// zone's nodes may join later.
 pub fn ineffective(state: &State, site: &Site) -> Vec<(IpAddr, String)> {
     let known = state.serving_zones();
     let problem = |(address, name): (&IpAddr, &String)| {
@@ -51,7 +51,7 @@ pub fn ineffective(state: &State, site: &Site) -> Vec<(IpAddr, String)> {
     site.preferred_zones.iter().filter_map(problem).collect()
 }
 
-/// The same, for `site check` and `site apply`.
+/// The messages of [`ineffective`], for `site check` and `site apply`.
 pub fn warnings(state: &State, site: &Site) -> Vec<String> {
     ineffective(state, site).into_iter().map(|(_, what)| what).collect()
 }

@@ -1,4 +1,4 @@
-//! Actors: the running side of calls, agents, queues and trunks.
+//! The actors that run calls, agents, queues and trunks.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

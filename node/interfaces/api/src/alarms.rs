@@ -1,4 +1,4 @@
-//! Alarms: present faults.
+//! Active alarms.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

@@ -5,7 +5,7 @@ use utoipa::ToSchema;
 
 use crate::{CaseId, CustomerId, Timestamp};
 
-/// A place that takes appointments.
+/// A location that takes appointments.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Station {
@@ -35,7 +35,7 @@ pub struct AppointmentSlot {
     pub local_start: String,
     /// Bookings that overlap it.
     pub booked: u32,
-    /// Places left.
+    /// Remaining capacity.
     pub available: u32,
 }
 

@@ -1,4 +1,4 @@
-//! The board that supervisors watch: what needs somebody, the worst first, and who gave up.
+//! The supervisor dashboard and abandoned callers.
 
 use std::collections::BTreeMap;
 

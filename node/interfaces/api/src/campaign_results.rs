@@ -13,7 +13,7 @@ use crate::{InteractionId, Timestamp};
 pub struct CampaignResults {
     /// Converted tasks.
     pub converted: u64,
-    /// Their share of the reached tasks; `null` if none was reached, or the campaign tracks no conversions.
+    /// The conversion rate of reached tasks; `null` if none was reached, or the campaign tracks no conversions.
     pub conversion: Option<PercentEstimate>,
     /// The arms of the A/B test; the first is the control.
     pub variants: Vec<VariantResult>,
@@ -81,13 +81,13 @@ pub struct AnswerCount {
     pub answer: Option<String>,
     /// Responses.
     pub count: u64,
-    /// Their share of all complete responses.
+    /// Their percentage of all complete responses.
     pub percent: f64,
     /// The cell's quota.
     pub quota: Option<u64>,
 }
 
-/// What came of a task.
+/// The result of a task.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct TaskResponse {

@@ -1,4 +1,4 @@
-//! Cases: things for which customers wait, such as the answer to a complaint.
+//! CRM cases, such as complaints.
 
 use std::collections::BTreeMap;
 

@@ -5,12 +5,12 @@ use utoipa::ToSchema;
 
 use crate::Timestamp;
 
-/// Cluster time, and how far retention trusts it.
+/// Cluster time, and the confirmed time that retention uses.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ClusterClock {
-    /// The time that new records get.
+    /// The timestamp given to new records.
     pub now_at: Timestamp,
-    /// The time by which data expires.
+    /// The time used for data retention.
     pub retention_at: Timestamp,
     /// The size of the jumps that await confirmation; 0 if there are none.
     pub unconfirmed_ms: u64,

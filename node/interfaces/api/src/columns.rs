@@ -1,6 +1,6 @@
-//! The built-in attributes of a customer, and lists within one value.
+//! Built-in customer attributes and multi-value columns.
 
-/// The built-in attribute that this name is reserved for, such as `number` for `phone2`; else the name itself.
+/// The built-in attribute that this name is reserved for, such as `number` for `phone2`; otherwise the name itself.
 pub fn customer_column(name: &str) -> String {
     let lower = name.to_ascii_lowercase();
     let stem = lower.trim_end_matches(|char: char| char.is_ascii_digit() || char == '_');
@@ -12,7 +12,7 @@ pub fn customer_column(name: &str) -> String {
     }
 }
 
-/// The values in a text that has several, between `,`, `;` or `|`.
+/// Splits a list separated by `,`, `;` or `|`.
 pub fn split_values(text: &str) -> Vec<String> {
     let values = text.split([',', ';', '|']).map(str::trim);
     values.filter(|value| !value.is_empty()).map(str::to_owned).collect()

@@ -32,7 +32,7 @@ pub struct Conversation {
     pub queue: String,
     /// The position among the queue's waiting conversations of this channel, from 1.
     pub position: Option<u64>,
-    /// Why it waits: `closed_hours`, `no_queue`, `kept`, `nobody_at_work`, `nobody_free`, `skills` or `missed`.
+    /// Wait reason: `closed_hours`, `no_queue`, `kept`, `nobody_at_work`, `nobody_free`, `skills` or `missed`.
     pub waits_for: Option<String>,
     /// The agent who is offered it, handles it, or closed it.
     pub agent: Option<String>,
@@ -46,7 +46,7 @@ pub struct Conversation {
     pub snoozed_until: Option<Timestamp>,
     /// Why it needs an agent again: `reply`, `bounce`, `snooze`, `timeout` or `assigned`.
     pub reopened: Option<String>,
-    /// The conversation that has its messages.
+    /// The conversation that it was merged into.
     pub merged_into: Option<String>,
     /// The number of conversations merged into it. Their messages are appended, so sort by `at` for display.
     #[serde(default)]
@@ -74,7 +74,7 @@ pub struct Conversation {
     pub presence: Option<ChatPresence>,
     /// When it began.
     pub started_at: Timestamp,
-    /// When it was last written in or accepted.
+    /// When it was last accepted or received a message.
     pub updated_at: Timestamp,
     /// Since when the customer has been waiting for a reply.
     pub unanswered_at: Option<Timestamp>,
@@ -86,7 +86,7 @@ pub struct Conversation {
     pub wait_ms: u64,
     /// Time with agents.
     pub handle_ms: u64,
-    /// Time to the first reply by a person, without closed hours.
+    /// Time to the first human reply, excluding closed hours.
     pub first_response_ms: Option<u64>,
     /// The sequence number of its last message.
     pub messages: u32,
@@ -98,7 +98,7 @@ pub struct Conversation {
     pub script: Option<String>,
     /// The survey score, 1 to 5.
     pub score: Option<u8>,
-    /// Rises with every change, including those of its messages.
+    /// Incremented on every change, including changes to its messages.
     pub revision: u64,
 }
 
@@ -142,7 +142,7 @@ pub struct ConversationMessage {
     pub html: Option<String>,
     /// The text of an inbound e-mail without its trailing quotation; null if there is nothing to fold.
     pub new_text: Option<String>,
-    /// What could not be read or was left out.
+    /// Notices about unreadable or omitted content.
     #[serde(default)]
     pub notices: Vec<String>,
     /// The attachment id of the e-mail as it was received; null if it was not kept or addresses are masked.
@@ -182,7 +182,7 @@ pub struct ConversationMessage {
     /// The signature that is sent below the text.
     #[serde(default)]
     pub signature: Option<String>,
-    /// If only some recipients have it, the others. A retry goes to them alone.
+    /// After a partial delivery, the recipients who did not get it. A retry goes only to them.
     #[serde(default)]
     pub undelivered: Vec<String>,
 }
@@ -282,7 +282,7 @@ pub struct ConversationDraft {
     /// The answered message is quoted.
     #[serde(default)]
     pub quote: bool,
-    /// What an e-mail reply starts with; absent on other channels and below feature level 3.
+    /// The default addressing of an e-mail reply; absent on other channels and below feature level 3.
     #[serde(default)]
     pub defaults: Option<ReplyDefaults>,
 }
@@ -343,12 +343,12 @@ pub enum ConversationCommand {
     },
     /// Parks it until the other side writes. It keeps its owner and takes no capacity.
     Pending,
-    /// The same, but it returns at a given time at the latest.
+    /// Like `pending`, but reopens it at the given time at the latest.
     Snooze {
         /// An RFC 3339 time, or a date and time in the site's time zone.
         until: String,
     },
-    /// Takes up a parked or closed conversation, or undoes `spam`. For a supervisor, it is routed.
+    /// Resumes a parked or closed conversation, or undoes `spam`. If a supervisor resumes it, it is routed to an agent.
     Resume,
     /// Makes an agent its owner, even if busy or signed out.
     Assign {
@@ -394,7 +394,7 @@ pub enum ConversationCommand {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         replaces: Option<String>,
     },
-    /// Acknowledges such a message.
+    /// Dismisses a failed, unknown or set-aside message.
     Dismiss {
         /// The message.
         seq: u32,

@@ -1,4 +1,4 @@
-//! The figures that count a call.
+//! Call events that count towards statistics.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

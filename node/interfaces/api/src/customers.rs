@@ -249,8 +249,8 @@ pub struct CustomerPatch {
 }
 
 impl CustomerPatch {
-    /// Sets what has this name, such as `tier` or a field of the site. An empty text takes it away; several numbers or
-    /// tags are separated as in [`split_values`].
+    /// Sets an attribute such as `tier`, or a custom field. An empty string clears it; multiple numbers or tags are
+    /// separated as in [`split_values`].
     pub fn set(&mut self, name: &str, text: &str) {
         match name {
             "name" => self.name = Some(text.to_owned()),

@@ -1,4 +1,4 @@
-//! The screen of an agent: everything that it shows, in one answer.
+//! The state of the agent desktop, returned in a single response.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

@@ -8,13 +8,13 @@ use utoipa::ToSchema;
 pub struct Dialer {
     /// Calls in progress without an agent.
     pub ringing: u64,
-    /// How many more of them the abandon limit admits.
+    /// Additional such calls that the abandon limit allows.
     pub surplus_allowed: u64,
     /// Agents who could take a call now.
     pub ready_agents: u64,
     /// Ended calls that a person answered.
     pub answered: u64,
-    /// Those that were abandoned.
+    /// Of these, abandoned.
     pub abandoned: u64,
     /// The abandon rate; `null` without answered calls.
     pub abandon_percent: Option<f64>,

@@ -1,4 +1,4 @@
-//! Why a caller was offered to these agents and not to others.
+//! Explanations of ACD routing decisions.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

@@ -1,4 +1,4 @@
-//! Figures of queues, agents, teams and tenants.
+//! Statistics of queues, agents, teams and tenants.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -108,11 +108,11 @@ pub struct CallStats {
     pub occupancy_permille: Option<u64>,
     /// Post-call survey responses with a score from 1 to 5.
     pub surveys: u64,
-    /// Share of these with a score of 4 or 5.
+    /// Percentage of these with a score of 4 or 5.
     pub satisfied_permille: Option<u64>,
     /// Repeat calls: answered callers who returned to the queue within 7 days, counted on return.
     pub called_again: u64,
-    /// First-call resolution: share of answered callers who did not call again.
+    /// First-call resolution rate: answered callers who did not call again.
     pub resolved_permille: Option<u64>,
     /// Quality reviews scored in the interval; absent if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -132,7 +132,7 @@ pub struct CallStats {
     pub ivr_calls: u64,
     /// Of these, ended as self-service.
     pub self_service: u64,
-    /// IVR containment rate: `self_service` as a share of `ivr_calls`.
+    /// IVR containment rate: `self_service` as a proportion of `ivr_calls`.
     pub containment_permille: Option<u64>,
     /// The digital channel. This and the next five fields appear only in channel statistics.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -218,7 +218,7 @@ pub struct Report {
     pub node: Option<NodeId>,
 }
 
-/// A figure as people read it.
+/// The display name and definition of a statistic.
 #[derive(Clone, Copy, Debug)]
 pub struct StatDefinition {
     /// The field of [`CallStats`].
@@ -248,8 +248,8 @@ const fn means(field: &'static str, title: &'static str, words: &'static str) ->
     StatDefinition { field, title, words }
 }
 
-/// The figures that people ask for, in the order in which they are shown. The words of the service level
-/// depend on the queue: they are in `sl_words`.
+/// The main statistics, in display order. The description of the service level depends on the queue, and comes from
+/// `sl_words`.
 pub const MEANINGS: &[StatDefinition] = &[
     means("offered", "offered", "calls that entered the queue"),
     means("answered", "answered", "answered by an agent"),

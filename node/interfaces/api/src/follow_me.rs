@@ -8,12 +8,12 @@ use utoipa::ToSchema;
 pub struct FollowMe {
     /// True if it is on.
     pub enabled: bool,
-    /// Outside numbers and extensions that ring with the extension's own phones.
+    /// External numbers and extensions that ring with the extension's own phones.
     pub numbers: Vec<String>,
     /// Seconds for which the extension's own phones ring alone.
     pub delay_s: u64,
     /// Seconds for which the numbers ring.
     pub ring_s: u64,
-    /// True if outside numbers must press 1 to accept.
+    /// True if external numbers must press 1 to accept.
     pub confirm: bool,
 }

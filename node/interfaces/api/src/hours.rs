@@ -1,4 +1,4 @@
-//! Opening hours on the wire.
+//! Business hours.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

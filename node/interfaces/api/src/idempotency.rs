@@ -8,7 +8,7 @@ pub const IDEMPOTENCY_KEY_HEADER: &str = "idempotency-key";
 pub const IDEMPOTENCY_KEY_BYTES: usize = 255;
 /// The response header that is `true` if the request had been received before.
 pub const IDEMPOTENT_REPLAYED_HEADER: &str = "idempotent-replayed";
-/// The response header that says for how many ms back keys are known. It is absent while they are ignored.
+/// The response header with the retention of keys, in ms. It is absent while keys are ignored.
 pub const IDEMPOTENCY_WINDOW_HEADER: &str = "strowger-idempotency-window-ms";
 
 impl Operation {

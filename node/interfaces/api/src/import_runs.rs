@@ -32,13 +32,13 @@ pub struct ImportRun {
     pub restored: u64,
     /// DNC entries that it removed.
     pub dnc_removed: u64,
-    /// Changes that it spared.
+    /// Changes that it skipped.
     pub spared: u64,
     /// Changes that a running undo has yet to process.
     pub remaining: u64,
 }
 
-/// A change that an undo has spared.
+/// A change that an undo has skipped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct SparedRow {
     /// Pass it as `after` for the next page.
@@ -47,7 +47,7 @@ pub struct SparedRow {
     pub kind: String,
     /// The id of the customer, record or contact.
     pub id: Option<String>,
-    /// The customer whom it concerns.
+    /// The affected customer.
     pub customer: Option<CustomerId>,
     /// The number of a DNC entry.
     pub number: Option<String>,

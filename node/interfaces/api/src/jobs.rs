@@ -22,7 +22,7 @@ pub struct Job {
     pub event: Option<String>,
     /// The campaign of a message or call.
     pub campaign: Option<String>,
-    /// Attempts spent. The provider's faults spend none.
+    /// Attempts used. Provider faults do not count.
     pub attempts: u32,
     /// The last error.
     pub error: Option<String>,
@@ -50,7 +50,7 @@ pub struct JobFilter {
     pub to: Option<String>,
     /// Text in the last error, ignoring case.
     pub error: Option<String>,
-    /// The most jobs. A list has 100 by default, and at most 10,000.
+    /// Maximum number of jobs. A list has 100 by default, and at most 10,000.
     pub limit: Option<usize>,
     /// Confirms a retry or discard without a filter.
     pub all: Option<bool>,

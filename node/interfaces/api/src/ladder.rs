@@ -1,4 +1,4 @@
-//! All that was said and decided in a call.
+//! SIP ladder diagrams and traces.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

@@ -40,11 +40,12 @@ pub struct LeadList {
     pub results: BTreeMap<String, u64>,
     /// Leads that the latest recycle has reopened.
     pub recycled: u64,
-    /// Leads that it selected but left closed: on the DNC list, superseded by a newer lead, or at the call limit.
+    /// Leads that the latest recycle selected but left closed: on the DNC list, superseded by a newer lead, or at the
+    /// call limit.
     pub not_recycled: u64,
 }
 
-/// Changes of a list's settings. Omitted ones stay.
+/// Changes to a list's settings. Omitted fields are unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct LeadListEdit {
@@ -68,7 +69,7 @@ pub struct RecycleRequest {
     pub statuses: Vec<String>,
 }
 
-/// What an import does with a row. Later variants are stricter.
+/// How an import treats a row. Later variants are stricter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum LeadTreatment {
@@ -119,7 +120,7 @@ pub struct TaskLead {
     pub other_numbers: Vec<String>,
     /// Its status in the file.
     pub status: String,
-    /// Its next attempt comes before those of all lists.
+    /// True if its next attempt takes precedence over all lists.
     pub priority: bool,
     /// The non-empty cells of its row, by heading.
     pub columns: BTreeMap<String, String>,

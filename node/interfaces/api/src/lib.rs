@@ -1,9 +1,8 @@
-//! Wire types of the HTTP and WebSocket interface, version 1.
+//! Wire types of the HTTP and WebSocket API, version 1.
 //!
-//! The console, the operator commands and integrations see these objects and nothing else. Times
-//! are RFC 3339 UTC with milliseconds (`…_at`), durations are integer milliseconds (`…_ms`), ids
-//! are strings with a prefix, and an absent value is `null`. Fields may be added; none changes its
-//! name or meaning.
+//! The console, the CLI and integrations see only these objects. Times are RFC 3339 UTC with milliseconds (`…_at`),
+//! durations are integer milliseconds (`…_ms`), ids are strings with a prefix, and an absent value is `null`. Fields
+//! may be added; none changes its name or meaning.
 
 #![warn(missing_docs)]
 
@@ -418,7 +417,7 @@ pub enum LegAction {
     Answer,
     /// The leg's party puts the others on hold.
     Hold,
-    /// It ends that hold.
+    /// The leg's party resumes the call.
     Resume,
     /// Hangs up the leg, or declines it while it rings.
     Hangup,
@@ -435,7 +434,8 @@ pub enum Action {
         /// Extension to sign in at.
         extension: Option<String>,
     },
-    /// Logs an agent in to one queue, signing in if needed. A queue that the agent does not serve gets a 24-hour loan.
+    /// Logs an agent in to one queue, signing in if needed. A queue that the agent does not serve gets a 24-hour
+    /// temporary assignment.
     QueueJoin {
         /// Agent id.
         agent: String,
@@ -456,7 +456,8 @@ pub enum Action {
         /// The `MemberName` that AMI reports.
         member_name: Option<String>,
     },
-    /// Logs an agent out of one queue, and ends a loan to it. Leaving the last queue signs the agent out.
+    /// Logs an agent out of one queue, and ends a temporary assignment to it. Leaving the last queue signs the agent
+    /// out.
     QueueLeave {
         /// Agent id.
         agent: String,
@@ -513,7 +514,7 @@ pub enum Action {
         /// Agent id.
         agent: String,
     },
-    /// Starts wrap-up, at once or after the current call. It lasts until another state is set, at most an hour.
+    /// Starts wrap-up, immediately or after the current call. It lasts until another state is set, at most an hour.
     AgentWrapUp {
         /// Agent id.
         agent: String,
@@ -703,7 +704,7 @@ pub enum Action {
     },
     /// Schedules a callback for an abandoned call.
     CallbackTake {
-        /// Id from the list of unreached callers.
+        /// Id from the list of abandoned callers.
         caller: String,
     },
     /// Disables or enables a trunk for outbound calls.
@@ -742,13 +743,13 @@ pub enum Action {
         extension: String,
         /// Turns it on or off. If omitted, `numbers` turns it on, and an empty list turns it off.
         enabled: Option<bool>,
-        /// Up to 5 outside numbers or extensions.
+        /// Up to 5 external numbers or extensions.
         numbers: Option<Vec<String>>,
         /// Seconds for which the extension's own phones ring alone, 0 to 60.
         delay_s: Option<u64>,
         /// Seconds for which the numbers ring, 5 to 120.
         ring_s: Option<u64>,
-        /// Whether outside numbers must press 1 to accept.
+        /// Whether external numbers must press 1 to accept.
         confirm: Option<bool>,
     },
     /// Sets do not disturb (DND) for an extension.

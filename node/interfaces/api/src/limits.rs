@@ -1,4 +1,4 @@
-//! Limits of calls outside, and sources that are held back.
+//! Outbound call limits and IP bans.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -8,7 +8,7 @@ use crate::{CallId, NodeId, Timestamp};
 /// Usage of an outbound call limit.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Limit {
-    /// What it applies to: `extension:1001`, `client:acme` or `trunk:carrier`.
+    /// The subject of the limit: `extension:1001`, `client:acme` or `trunk:carrier`.
     pub of: String,
     /// Its site file key, such as `minutes_per_day`.
     pub limit: String,

@@ -1,4 +1,4 @@
-//! Calls, agents, queues and registered phones as they are now.
+//! The live state of calls, agents, queues and registrations.
 
 use std::collections::BTreeMap;
 
@@ -76,9 +76,9 @@ pub struct Agent {
     /// Whether the inbox is connected, as chat offers require; `null` unless the agent serves a web chat.
     #[serde(default)]
     pub inbox_connected: Option<bool>,
-    /// Queues the agent serves, including loans.
+    /// Queues the agent serves, including temporary assignments.
     pub queues: Vec<String>,
-    /// Queues the agent is lent to, with the time each loan ends.
+    /// Queues the agent is temporarily assigned to, with the time each assignment ends.
     #[serde(default)]
     pub loans: BTreeMap<String, String>,
     /// The queues that the agent has left, is paused in or has a penalty in.

@@ -24,7 +24,7 @@ pub struct LiveChanges {
     pub cursor: String,
     /// True if this is the whole list, which replaces the client's copy.
     pub is_full: bool,
-    /// Age of the data, or 0 if nothing has been committed since. It is renewed at 200 ms.
+    /// Age of the data, or 0 if nothing has been committed since. It is refreshed after 200 ms.
     pub age_ms: u64,
     /// Rows that ended or left the scope.
     pub removed: Vec<RemovedRow>,

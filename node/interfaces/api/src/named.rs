@@ -1,37 +1,36 @@
-//! Things as people name them: by an id, by a name, or by the beginning of one. Every list and command that
-//! takes a name goes by these rules.
+//! Resolves user input to an object by id, name or prefix. Every list and command that takes a name uses these rules.
 
-/// Things that fit a word whose names are told; the others are only counted.
+/// Maximum number of ambiguous matches to list; the rest are only counted.
 const TOLD_MAX: usize = 10;
 
-/// A thing that can be named.
+/// An object that a query may match.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NameCandidate<'a> {
-    /// Its id, or the only name that it has.
+    /// Its id, or its only name.
     pub id: &'a str,
-    /// The name that people know it by, if that is another one.
+    /// Its display name, if different.
     pub name: Option<&'a str>,
 }
 
-/// The thing that a word means.
+/// The result of resolving a query.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NameMatch<'a> {
-    /// This one alone.
+    /// The id of the only match.
     One(&'a str),
-    /// All of these fit equally well.
+    /// Several equally good matches.
     Several(Vec<NameCandidate<'a>>),
-    /// Nothing fits.
+    /// No match.
     Nothing,
 }
 
-/// How well a word fits a thing.
+/// Match quality, from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Fit {
-    /// It begins the id, the name or one of the words in the name.
+    /// A prefix of the id, the name or a word in the name.
     Beginning,
-    /// It is the id or the name, in upper or lower case.
+    /// The whole id or name, ignoring case.
     Whole,
-    /// It is the very id.
+    /// Exactly the id.
     Id,
 }
 
@@ -45,7 +44,7 @@ impl NameCandidate<'_> {
         texts.filter_map(|text| fit(&text, lower)).max()
     }
 
-    /// As a choice for somebody who has to say which one is meant.
+    /// The label in a list of ambiguous matches.
     fn told(&self) -> String {
         match self.name {
             Some(name) => format!("{name} ({})", self.id),
@@ -60,25 +59,23 @@ fn fit(text: &str, wanted: &str) -> Option<Fit> {
     }
     let is_digit = |letter: Option<char>| letter.is_some_and(|letter| letter.is_ascii_digit());
     let begins = |part: &str| {
-        // A number is not the beginning of a longer one: a1 does not mean a17.
+        // A prefix must not split a number: a1 does not match a17.
         let rest = part.strip_prefix(wanted);
         rest.is_some_and(|rest| !(is_digit(wanted.chars().next_back()) && is_digit(rest.chars().next())))
     };
-    // Chinese names have no blanks between family name and given name.
+    // Chinese names have no space between family name and given name.
     let is_inside = || !wanted.is_ascii() && text.contains(wanted);
     let fits = begins(text) || text.split_whitespace().any(begins) || is_inside();
     fits.then_some(Fit::Beginning)
 }
 
 impl<'a> NameMatch<'a> {
-    /// The thing that `word` means among those that are `known`. A better fit counts more than any number of
-    /// others.
+    /// Resolves `query` among `candidates`. Only the best-ranked matches count.
     pub fn resolve(word: &str, known: impl Iterator<Item = NameCandidate<'a>>) -> Self {
         Self::among(known, word, Fit::Beginning)
     }
 
-    /// The same where the beginning of a name is not enough: somebody changes the thing, or some that exist are
-    /// not among those that are known.
+    /// Like [`Self::resolve`], but without prefix matching: for writes, or when `candidates` is incomplete.
     pub fn resolve_exact(word: &str, known: impl Iterator<Item = NameCandidate<'a>>) -> Self {
         Self::among(known, word, Fit::Whole)
     }
@@ -110,7 +107,7 @@ impl<'a> NameMatch<'a> {
     }
 }
 
-/// Names the things that fit a word, for somebody who has to choose one.
+/// Lists ambiguous matches for the user to choose from.
 pub fn format_candidates(fitting: &[NameCandidate<'_>]) -> String {
     let told = fitting.iter().take(TOLD_MAX).map(NameCandidate::told);
     let told: Vec<String> = told.collect();
@@ -140,7 +137,7 @@ mod tests {
         for (word, wanted) in [
             ("a1", "a1"),
             ("A1", "a1"),
-            // An id counts more than the beginning of a name.
+            // An id outranks a name prefix.
             ("amy", "amy"),
             ("amy l", "a1"),
             ("AMY LEE ", "a1"),

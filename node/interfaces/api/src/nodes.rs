@@ -85,7 +85,7 @@ pub struct ServiceAddress {
     pub failback_at: Option<Timestamp>,
 }
 
-/// A zone, and what its loss would cost now.
+/// A zone, and the impact of losing it now.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Zone {
     /// Zone name.
@@ -96,7 +96,7 @@ pub struct Zone {
     pub voters: u64,
     /// Voters that are up outside the zone.
     pub voters_left: u64,
-    /// True if those are no majority.
+    /// True if those are not a majority.
     pub loses_quorum: bool,
     /// Service addresses that no node outside the zone could take over.
     pub addresses_at_risk: Vec<String>,
@@ -160,7 +160,7 @@ pub struct Node {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct NodeUsage {
-    /// The daemon's share of all cores since the previous request; `null` if that was over two minutes ago.
+    /// The daemon's fraction of all cores since the previous request; `null` if that was over two minutes ago.
     pub cpu_permille: Option<u64>,
     /// The daemon's resident memory.
     pub memory_bytes: Option<u64>,
@@ -170,7 +170,7 @@ pub struct NodeUsage {
     pub disk_bytes: Option<u64>,
     /// The size of that file system.
     pub disk_total_bytes: Option<u64>,
-    /// The share of all cores that all processes on the host used, over the same time as `cpu_permille`.
+    /// The fraction of all cores that all processes on the host used, over the same time as `cpu_permille`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub host_cpu_permille: Option<u64>,
     /// The host's one-minute load average, in thousandths.

@@ -1,4 +1,4 @@
-//! Answers to operators: pages of call records, and what a site file does.
+//! CDR pages and site file validation reports.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

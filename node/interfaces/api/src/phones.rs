@@ -1,4 +1,4 @@
-//! Phones that get their settings from the exchange.
+//! Phone auto-provisioning.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

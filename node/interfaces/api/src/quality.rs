@@ -1,4 +1,4 @@
-//! How calls sound: scores, loss, jitter, and parties who are not heard.
+//! Audio quality: MOS, packet loss, jitter and one-way audio.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

@@ -1,4 +1,4 @@
-//! Records, their kinds, and the history of customers and records.
+//! Records, record types, and the version history of customers and records.
 
 use std::collections::BTreeMap;
 
@@ -43,7 +43,8 @@ pub struct KindField {
 }
 
 impl Kind {
-    /// The columns of a file of past contacts, beside `id` and `customer`. It is imported like a file of records.
+    /// The columns of a contact history file, in addition to `id` and `customer`. It is imported like a file of
+    /// records.
     pub fn for_contacts() -> Self {
         let names = ["date", "direction", "channel", "disposition", "seconds", "agent", "outcome", "note"];
         let field = |name: &str| KindField {
@@ -59,8 +60,8 @@ impl Kind {
         }
     }
 
-    /// The names of the fields by what may stand above a column: title or name, in small letters. Customers and
-    /// records have some without any word in the site.
+    /// Maps each accepted column heading (a field's title or name, in lower case) to the field name. Includes the
+    /// built-in attributes, which the site does not declare.
     pub fn headings(&self) -> BTreeMap<String, String> {
         let own: &[&str] = match self.name.as_str() {
             "customer" => &["id", "name", "tier", "tags", "number", "owner", "client"],
@@ -99,8 +100,8 @@ pub struct Record {
     pub by: Option<String>,
 }
 
-/// Why a purchase or a lead is probably not meant as it was written: it belongs to nobody, or has a date to come.
-/// `today` is written like `2026-11-22`, as dates are kept.
+/// A warning about a purchase or lead that is probably wrong: it has no customer, or is a purchase with a future date.
+/// `today` is in the stored date format, such as `2026-11-22`.
 pub fn record_warning(
     kind: &str,
     customer: Option<&str>,

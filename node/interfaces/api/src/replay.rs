@@ -1,4 +1,4 @@
-//! The floor at a past instant.
+//! Replay of the contact centre's state at a past instant.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

@@ -1,4 +1,4 @@
-//! The copies of the reporting database.
+//! Replicas of the reporting database.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

@@ -5,7 +5,7 @@ use utoipa::ToSchema;
 
 use crate::Timestamp;
 
-/// A source of calls or messages that the cluster before the restore may already have made or sent.
+/// A source of calls or messages that may already have been made or sent before the restore.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RestoreHold {
     /// `campaign:NAME`, an account such as `email:support`, `callbacks` or `notifications`.

@@ -75,7 +75,7 @@ pub struct ReviewSummary {
     pub opened_at: Timestamp,
     /// When it was first scored.
     pub scored_at: Option<Timestamp>,
-    /// Who gave the score in force, or who has submitted one in a calibration.
+    /// The author of the current score, or the reviewers who have submitted one in a calibration.
     pub reviewers: Vec<String>,
     /// The score; `null` while pending, and for a calibration.
     pub score_permille: Option<u64>,
@@ -94,7 +94,7 @@ pub struct ReviewDetail {
     pub summary: ReviewSummary,
     /// The scorecard as it was when the review was opened.
     pub form: Scorecard,
-    /// Oldest first; the last is in force. An open calibration shows only the requester's.
+    /// Oldest first; the last is current. An open calibration shows only the requester's.
     pub evaluations: Vec<ReviewEvaluation>,
     /// By position. An open calibration shows only the requester's.
     pub comments: Vec<ReviewComment>,
@@ -126,7 +126,7 @@ pub struct ReviewEvaluation {
     pub feedback: String,
 }
 
-/// How far reviewers agree.
+/// Agreement between reviewers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct CalibrationResult {
@@ -233,7 +233,7 @@ pub struct QualityScores {
     pub reviews: u64,
     /// Their mean score.
     pub score_permille: Option<u64>,
-    /// The share that passed; for a criterion, the share rated above 0.
+    /// The pass rate; for a criterion, the proportion rated above 0.
     pub passed_permille: Option<u64>,
     /// Reviews with a critical error.
     pub critical_errors: u64,

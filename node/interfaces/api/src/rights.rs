@@ -1,4 +1,4 @@
-//! Somebody outside wants to be forgotten.
+//! GDPR erasure requests and their status.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The way that a call would take.
+//! Dry runs of call routing, IVR flows and lookups.
 
 use std::collections::BTreeMap;
 
@@ -92,7 +92,7 @@ pub struct LookupTest {
     pub outcome: String,
     /// Why the lookup failed.
     pub why: Option<String>,
-    /// How long it took, ms.
+    /// Lookup duration.
     pub took_ms: u64,
     /// The values that a flow would get, by name.
     pub fields: BTreeMap<String, String>,

@@ -1,9 +1,9 @@
-//! Texts that the exchange speaks.
+//! Text-to-speech (TTS).
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// Stands before a text where a key of a site could name a sound file.
+/// The prefix that marks TTS text in a site key that otherwise names an audio file.
 pub const SITE_SPOKEN: &str = "say:";
 
 /// A request to preview TTS on a phone.

@@ -1,4 +1,4 @@
-//! Secret digits for which agents ask in a talk. The digits themselves are nowhere.
+//! Secure DTMF capture during a call. The digits are never stored.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

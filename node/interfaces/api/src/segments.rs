@@ -1,4 +1,4 @@
-//! The parties of a live call, and the parts of one that has ended.
+//! The parties of a live call, and the segments of an ended one.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

@@ -1,4 +1,4 @@
-//! Typed edits of the site configuration, and agent loans.
+//! Typed edits of the site configuration, and temporary assignments.
 
 use std::collections::BTreeMap;
 
@@ -135,7 +135,8 @@ pub struct NewLoan {
     pub for_s: u64,
 }
 
-/// True for an audio value that reads as a sentence rather than a path, and is spoken unless such a file exists.
+/// True if an audio value looks like a sentence rather than a path. It is played by TTS unless a file of that name
+/// exists.
 pub fn is_sentence(value: &str) -> bool {
     let is_prose = value.contains(' ') || !value.is_ascii() || value.ends_with(['.', '!', '?']);
     let has_suffix = value.rsplit_once('.').is_some_and(|(_, suffix)| {

@@ -1,4 +1,4 @@
-//! Sites, as they are applied and shown.
+//! Uploads and versions of the site configuration.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 
 use crate::Timestamp;
 
-/// Keys of a site's text whose value names a file. Those files are sent with the text.
+/// Site file keys whose value names a file. Those files are uploaded with the site file.
 pub const SITE_FILE_KEYS: [&str; 15] = [
     "play",
     "again",
@@ -26,20 +26,20 @@ pub const SITE_FILE_KEYS: [&str; 15] = [
     "template",
 ];
 
-/// Those of them whose file holds a secret. If it does not come along, the exchange takes the one it has.
+/// The keys whose file holds a secret. If it is not uploaded, the stored secret is reused.
 pub const SITE_SECRET_KEYS: [&str; 4] = ["password_file", "secret_file", "refresh_token_file", "smtp_password_file"];
 
-/// The section of a site's text with the languages of its texts. The `words` of each entry name a folder, whose files are
-/// sent with the text as well.
+/// The site file section for prompt languages. Each entry's `words` names a prompt set directory, whose files are
+/// uploaded too.
 pub const SITE_LANGUAGES: &str = "language";
 
-/// The texts in a folder of words. Its other files are recordings, each named after its word.
+/// The text files of a prompt set. Its other files are recordings, each named after its word.
 pub const SITE_WORD_TEXTS: [&str; 3] = ["rules", "words", "said"];
 
-/// The extensions of such a recording, in order of preference.
+/// The file extensions of those recordings, in order of preference.
 pub const SITE_WORD_SOUNDS: [&str; 4] = [".wav", ".WAV", ".wav49", ".gsm"];
 
-/// True for the name of a file that belongs to a folder of words.
+/// True if a file with this name belongs to a prompt set.
 pub fn is_prompt_set_file(name: &str) -> bool {
     SITE_WORD_TEXTS.contains(&name) || SITE_WORD_SOUNDS.iter().any(|suffix| name.ends_with(suffix))
 }

@@ -1,4 +1,4 @@
-//! Everything that was worked out about customers: their segments, what they are worth, and their offers.
+//! Customer segmentation: segments, computed values and sales offers.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

@@ -1,4 +1,4 @@
-//! The monthly statement of a client company.
+//! Monthly billing statements of clients.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -49,9 +49,9 @@ pub struct Statement {
     pub total_per_contact: Option<String>,
     /// Internal costs. Visible only to administrators and unscoped supervisors.
     pub costs: Vec<StatementCharge>,
-    /// Total charges, rounded to two decimals.
+    /// Total internal costs, rounded to two decimals.
     pub cost: Option<String>,
-    /// Total per handled call.
+    /// Internal costs per handled call.
     pub cost_per_contact: Option<String>,
     /// Description of the rounding rule.
     pub rounding: String,

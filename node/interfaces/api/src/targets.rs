@@ -22,7 +22,7 @@ pub struct KpiTarget {
     pub queues: Vec<String>,
     /// The length of each check's rolling window.
     pub days: u32,
-    /// Smaller samples are not judged.
+    /// Smaller samples are not evaluated.
     pub min_sample: u64,
     /// The process steps that influence it.
     pub process: Vec<String>,
@@ -38,7 +38,7 @@ pub struct KpiTarget {
     pub today_permille: Option<u64>,
 }
 
-/// A target's window that ends with one day, judged by the current goal.
+/// A target's window that ends on one day, evaluated against the current goal.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct TargetDay {
     /// The day in the tenant's time zone.
@@ -53,7 +53,7 @@ pub struct TargetDay {
     pub value_permille: Option<u64>,
     /// The number of calls, surveys or reviews.
     pub sample: u64,
-    /// Those that counted against the target.
+    /// Samples that missed the target.
     pub misses: u64,
     /// The target's `drivers`, named as in `/v1/figures`.
     pub drivers: BTreeMap<String, u64>,

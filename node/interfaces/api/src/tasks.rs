@@ -1,4 +1,4 @@
-//! Campaigns, their tasks, and the numbers that nobody may dial for them.
+//! Campaigns, their tasks and the do-not-call (DNC) list.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ pub struct Campaign {
     /// The predictive dialer; `null` for other campaigns.
     #[serde(default)]
     pub dialer: Option<super::Dialer>,
-    /// The agents of its queue have left it, because the inbound service level is low.
+    /// True if its agents have been moved to inbound calls, because the inbound service level is low.
     #[serde(default)]
     pub blended: bool,
     /// Calling hours.
@@ -67,7 +67,7 @@ pub struct Campaign {
     pub calls_per_day: Option<u64>,
     /// The last run of the selection formula.
     pub round: Option<CampaignRound>,
-    /// The limit that holds its tasks back, such as media CPU or a spending limit.
+    /// The limit that blocks its tasks, such as media CPU or a spending limit.
     #[serde(default)]
     pub blocked_by: Option<String>,
     /// Maximum concurrent calls of an IVR campaign.
@@ -348,13 +348,13 @@ pub struct TasksImported {
     pub reached: u64,
     /// Rejected lines.
     pub rejects: Vec<CustomerReject>,
-    /// Those of `known` whose open lead is also on another list, or on none.
+    /// The subset of `known` whose open lead is also on another list, or on none.
     #[serde(default)]
     pub elsewhere: u64,
     /// Rows that changed the numbers or columns of a lead on this list.
     #[serde(default)]
     pub updated: u64,
-    /// Rows that their status finishes.
+    /// Rows whose status marks them as finished.
     #[serde(default)]
     pub finished: u64,
     /// Rows that are marked do-not-call, or on the DNC list.

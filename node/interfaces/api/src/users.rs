@@ -101,7 +101,7 @@ pub struct UserInvitation {
     pub expires_at: Timestamp,
     /// Agent number for hot desking.
     pub agent_number: Option<String>,
-    /// What a new user does not inherit from the extension's previous holder.
+    /// What a new user does not inherit from the extension's previous owner.
     #[serde(default)]
     pub warning: Option<String>,
 }

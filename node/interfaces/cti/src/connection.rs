@@ -1,4 +1,4 @@
-//! A client's TCP or TLS stream, with its timeouts and its place in the connection limits.
+//! A client's TCP or TLS stream, with its timeouts and connection quota slot.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -50,12 +50,12 @@ impl Connection {
         Ok(Self { stream, source, local, remote, is_tls, admission: Admission::Anonymous { deadline, _slot: slot } })
     }
 
-    /// From now on the connection counts for a token.
+    /// Moves the connection from the anonymous quota to the token's quota.
     pub(crate) fn authenticated(&mut self, slot: Slot<String>) {
         self.admission = Admission::Authenticated { _slot: slot };
     }
 
-    /// Appends to the buffer; 0 is the end of the stream. Cancel-safe.
+    /// Appends to the buffer; returns 0 at end of stream. Cancel-safe.
     pub(crate) async fn read(&mut self, buffer: &mut BytesMut) -> io::Result<usize> {
         buffer.reserve(4_096);
         let read = self.stream.read_buf(buffer);
@@ -77,7 +77,7 @@ impl Connection {
     }
 }
 
-/// Counts connections. One key gets at most half of them.
+/// A connection limit. A single key may hold at most half of the slots.
 pub(crate) struct Quota<K> {
     total: usize,
     used: Mutex<BTreeMap<K, usize>>,

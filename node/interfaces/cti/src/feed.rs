@@ -1,5 +1,5 @@
-//! Copies changed rows out of `apply`. Stored events would not do: they lack the legs, and by the time they are read
-//! the row has moved on. Nothing is copied while no client is connected.
+//! Copies changed rows out of `apply`. Stored events are not sufficient: they lack the legs, and the row may have
+//! changed again by the time they are read. Nothing is copied while no client is connected.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,7 +19,7 @@ use crate::view::{Agent, Call, Presence};
 pub struct Feed {
     is_active: AtomicBool,
     entries: Mutex<Vec<Entry>>,
-    /// The commands in progress, by id.
+    /// Waiters for in-flight commands, by command id.
     awaited: Mutex<BTreeMap<String, oneshot::Sender<()>>>,
     pub(crate) ready: Notify,
 }
@@ -31,9 +31,9 @@ pub(crate) struct Entry {
     pub(crate) agents: Vec<Agent>,
     pub(crate) extensions: Vec<(Extension, Presence)>,
     pub(crate) user_events: Vec<Vec<(String, String)>>,
-    /// It lists everything: what is missing is gone.
+    /// A full snapshot: anything not listed no longer exists.
     pub(crate) is_complete: bool,
-    /// Sessions have to check their tokens.
+    /// Sessions must revalidate their tokens.
     pub(crate) has_tokens: bool,
 }
 
@@ -58,7 +58,7 @@ impl Entry {
 }
 
 impl Feed {
-    /// Starts with the current state. The caller's lock on it keeps entries from slipping in between.
+    /// Starts the feed with a snapshot. The caller holds the state lock, so no entry can be missed in between.
     pub(crate) fn start(&self, state: &State) {
         *self.entries.lock() = vec![Entry::complete(state)];
         self.is_active.store(true, Ordering::Relaxed);

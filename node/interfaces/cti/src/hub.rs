@@ -1,6 +1,6 @@
-//! Turns the feed into batches, once for each audience: the sessions with the same role and scope.
+//! Turns the feed into batches, once per audience (the sessions with the same role and scope).
 //!
-//! An audience that has seen a call also sees its end, even if the call only leaves its scope.
+//! An audience that has seen a call also sees it end, even if the call merely leaves its scope.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,7 +24,7 @@ pub(crate) type AudienceId = u64;
 pub(crate) struct Hub {
     pub(crate) feed: Arc<Feed>,
     state: SharedState,
-    /// Locked before the state.
+    /// Lock order: `inner`, then `state`.
     inner: Mutex<Inner>,
 }
 
@@ -112,12 +112,12 @@ impl Hub {
         inner.audiences.get(&id).map(|audience| read(&audience.view)).unwrap_or_default()
     }
 
-    /// False also while no client is connected.
+    /// Always false while no client is connected.
     pub(crate) fn has_calls(&self) -> bool {
         !self.inner.lock().all.calls.is_empty()
     }
 
-    /// Sends each audience the RTCP reports of the live legs that it sees.
+    /// Sends each audience the RTCP reports of the live legs in its view.
     pub(crate) fn publish_reports(&self, reports: impl Fn(LegId) -> Option<Reports>) {
         let mut inner = self.inner.lock();
         self.flush(&mut inner);
@@ -148,7 +148,7 @@ impl Hub {
                 updates.iter().filter_map(|update| audience.project(&state, update)).collect()
             };
             if has_tokens || !updates.is_empty() {
-                // It fails only if the last session has gone.
+                // Fails only if the last session has disconnected.
                 let _ = audience.batches.send(Arc::new(Batch { updates, sessions, ..Batch::default() }));
             }
         }
@@ -195,7 +195,7 @@ impl Inner {
         update
     }
 
-    /// Keeps what identifies a leg to clients, although its agent changes desks or it moves to another call.
+    /// Preserves a leg's client-visible identity when its agent changes desks or the leg moves to another call.
     fn carry_over(&self, call: &mut Call) {
         let Some(before) = self.all.calls.get(&call.id) else {
             return;
@@ -238,7 +238,7 @@ impl View {
 }
 
 impl Audience {
-    /// A client's queues and a role's mask depend on the site.
+    /// Re-derives the scope and mask, since a client's queues and a role's mask depend on the site configuration.
     fn refresh(&mut self, state: &State) {
         self.scope.refresh(state);
         if self.role != Role::Admin {

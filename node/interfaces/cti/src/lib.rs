@@ -29,18 +29,18 @@ pub use self::feed::Feed;
 use self::hub::Hub;
 use self::listener::{Port, Protocol};
 
-/// A REST handler. It runs as the bearer of the current task.
+/// A REST handler. It runs as the principal of the current task.
 pub type Handler<I, O> = fn(Arc<NodeContext>, I) -> Pin<Box<dyn Future<Output = Result<O, ApiError>> + Send>>;
 
 /// The REST handlers behind CTI requests.
 pub struct Handlers {
     pub command: Handler<api::Command, api::CommandOutcome>,
     pub start_loan: Handler<api::NewLoan, ()>,
-    /// Ends the loan of a queue and agent.
+    /// Ends an agent's temporary assignment to a queue. Takes the queue and the agent.
     pub end_loan: Handler<(String, String), ()>,
 }
 
-/// What all connections of a node share.
+/// State shared by all CTI connections of a node.
 pub(crate) struct Cti {
     context: Arc<NodeContext>,
     handlers: Handlers,
@@ -52,7 +52,8 @@ pub(crate) struct Cti {
     sessions: Arc<Quota<String>>,
 }
 
-/// Starts the configured listeners on the current runtime. `moves` changes when service addresses may have moved.
+/// Starts the configured listeners on the current runtime. `address_changes` fires when service addresses may have
+/// moved.
 pub fn start(
     context: &Arc<NodeContext>,
     listen: &ListenConfig,

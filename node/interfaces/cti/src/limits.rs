@@ -1,39 +1,39 @@
-//! The limits of CTI connections.
+//! Limits for CTI connections.
 
 use std::time::Duration;
 
 use strowger_platform::descriptors;
 
-/// A connection without a login is closed after this time, including the TLS handshake.
+/// Time allowed for the TLS handshake and login before the connection is closed.
 pub const LOGIN_TIMEOUT: Duration = Duration::from_secs(30);
-/// A client that does not take a write within this time is disconnected.
+/// A client is disconnected if a write does not complete within this time.
 pub const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
-/// So is one that falls this many batches behind.
+/// A client is disconnected if it lags by this many batches.
 pub const BATCHES: usize = 512;
-/// Idle time before TCP keepalives look for a vanished client.
+/// Idle time before TCP keepalive probes start.
 pub const KEEPALIVE: Duration = Duration::from_secs(60);
-/// Log entries that may wait for the hub. Beyond that, they are replaced by the current state.
+/// Log entries queued for the hub. On overflow they are replaced by a snapshot.
 pub const ENTRIES: usize = 8_192;
 /// Each session adds this to the pause between batches, since a batch costs a wake-up and a write per session.
 pub const PAUSE_PER_SESSION: Duration = Duration::from_millis(6);
-/// The longest pause, and so the longest delay of an event.
+/// The maximum pause between batches, and thus the maximum added event latency.
 pub const PAUSE_MAX: Duration = Duration::from_millis(100);
-/// The time between a call's first Newchannel and its DialBegin or Hangup. Asterisk runs its dialplan there, and AMI
-/// clients that register a call asynchronously rely on that.
+/// The delay between a call's first Newchannel and its DialBegin or Hangup. Asterisk runs its dialplan in this
+/// interval, and AMI clients that register a call asynchronously rely on it.
 pub const SETUP_GAP: Duration = Duration::from_millis(20);
-/// Gaps per second, shared by the sessions, since each costs a write. Further calls have none.
+/// Setup gaps per second across all sessions, since each costs a write. Calls beyond this get no gap.
 pub const SETUP_GAPS_PER_NODE: usize = 40;
-/// Gaps per second for one session, which does nothing else during a gap.
+/// Setup gaps per second for one session, which is blocked during a gap.
 pub const SETUP_GAPS_PER_SESSION: usize = 10;
-/// Filtered copies that a batch caches. Sessions with further selections filter it themselves.
+/// Filtered copies cached per batch. Sessions with other selections filter the batch themselves.
 pub const SHARED_SELECTIONS: usize = 16;
 /// Shorter than the five seconds between RTCP reports, so that none is missed.
 pub const RTCP_POLL: Duration = Duration::from_secs(2);
 
 pub const CSTA_SESSION_DEFAULT_S: u64 = 180;
-/// A longer requested duration is reduced to this.
+/// Requested session durations are capped at this.
 pub const CSTA_SESSION_MAX_S: u64 = 7_200;
-/// Monitors per CSTA session: one for each extension of a large site. Further ones are refused.
+/// Monitors per CSTA session: enough for one per extension on a large site.
 pub const CSTA_MONITORS: usize = 10_000;
 /// Each monitor of a device gets its own copy of every event.
 pub const CSTA_MONITORS_PER_DEVICE: usize = 4;
@@ -47,5 +47,6 @@ pub fn connections() -> usize {
     descriptors::fd_budget().cti.max(8)
 }
 
-/// The call data of an Originate, as JSON. Further variables are dropped, so that the command stays within its size limit.
+/// Maximum JSON size of an Originate's call data. Excess variables are dropped, so that the command stays within its
+/// size limit.
 pub const ORIGINATE_DATA_BYTES: usize = 4_000;

@@ -1,5 +1,5 @@
-//! Listens on the service addresses that this node holds, and on its own. When an address moves away, its connections
-//! are closed, so that clients reconnect to the new holder.
+//! Listens on the node's own address and the service addresses that it holds. When a service address moves, its
+//! connections are closed, so that clients reconnect to the new holder.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -52,7 +52,8 @@ pub(crate) async fn run(cti: Arc<Cti>, port: Port, own: IpAddr, mut moves: watch
                 Ok(task) => open.extend([(address, task)]),
                 Err(error) => {
                     let key = socket.to_string();
-                    // On a shared machine, the previous holder may still have the port at first.
+                    // On a shared host the previous holder may not have released the port yet, so only alarm on a
+                    // repeated failure.
                     if failed_before.contains(&key) {
                         let what = format!("cannot listen for CTI clients on {socket}: {error}");
                         let next = "free the port, or change it under [listen] in the node file";
@@ -90,7 +91,7 @@ fn listen(cti: &Arc<Cti>, address: SocketAddr, port: Port) -> io::Result<AbortOn
     Ok(AbortOnDropHandle::new(task::spawn(accepting)))
 }
 
-/// TLS with the SIP certificate, which names the service addresses.
+/// A TLS acceptor using the SIP certificate, which covers the service addresses.
 fn acceptor(context: &NodeContext) -> io::Result<TlsAcceptor> {
     let certificate = context.certificates.sip.clone().ok_or_else(|| io::Error::other("no certificate"))?;
     let config = rustls::ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
@@ -125,7 +126,7 @@ async fn accept(cti: Arc<Cti>, listener: TcpListener, protocol: Protocol, tls: O
                 (Err(error), _) => Err(error),
             };
             match result {
-                // Our own decision: a revoked token or a slow reader.
+                // Closed by us: a revoked token or a slow reader.
                 Err(error) if error.kind() == io::ErrorKind::Other => {
                     tracing::info!(?protocol, %source, %error, "CTI client disconnected")
                 }

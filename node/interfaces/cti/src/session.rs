@@ -1,4 +1,4 @@
-//! An authenticated client. Its token is checked again for every request and every batch of events.
+//! An authenticated client. Its token is revalidated for every request and every batch of events.
 
 use std::io;
 use std::sync::Arc;
@@ -110,7 +110,8 @@ impl Session {
         exists && (is_hot_desk || bearer.scope.sees(&state, ScopedResource::Extension(number)))
     }
 
-    /// False if an agent's token names another party's leg: the command would substitute the agent as the transferor.
+    /// False if an agent token names another party's leg, since the command would silently substitute the agent as the
+    /// transferor.
     pub(crate) fn can_transfer_as(&self, leg: &Leg) -> Result<bool, ApiError> {
         let AccessScope::Agent(own, _) = self.principal()?.scope else {
             return Ok(true);
@@ -127,7 +128,7 @@ impl Session {
         let applied = self.cti.hub.feed.outcome(id.clone());
         let outcome =
             self.request(ops::command::OPERATION, &[], self.cti.handlers.command, api::Command { id, action }).await?;
-        // It is committed, even if this node lags.
+        // The command is committed even if this node lags, so a timeout is not an error.
         let _ = timeout(strowger_service::limits::APPLY_WAIT, applied).await;
         Ok(outcome)
     }

@@ -1,5 +1,5 @@
-//! Calls, agents and extensions as CTI clients see them. Everything follows from replicated rows, so all nodes show
-//! the same ids.
+//! Calls, agents and extensions as CTI clients see them. Everything is derived from replicated rows, so all nodes
+//! report the same ids.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use strowger_state::State;
 use crate::ami::CHANNEL_ID;
 use crate::quality::Reports;
 
-/// The updates since the last batch. It is empty if only tokens changed.
+/// The updates since the last batch. Empty if only tokens changed.
 #[derive(Default)]
 pub struct Batch {
     /// In log order.
@@ -29,19 +29,20 @@ pub struct Batch {
     pub(crate) ami: crate::ami::Rendered,
 }
 
-/// What one log entry changed for an audience.
+/// The changes of one log entry, as seen by an audience.
 #[derive(Default)]
 pub struct Update {
     pub at: TimeMs,
-    /// Calls. A leg that moves ends in one and is live in another, with the same id.
+    /// A leg that moves between calls ends in one and is live in the other, with the same id.
     pub calls: Vec<Change<Call>>,
     pub agents: Vec<Change<Agent>>,
     pub extensions: Vec<(Extension, Presence)>,
     /// The headers of AMI user events.
     pub(crate) user_events: Vec<Vec<(String, String)>>,
-    /// Calls in which an originated party has stopped ringing. Not scoped or masked: only for the session that dialled.
+    /// Calls in which an originated party has stopped ringing. Neither scoped nor masked, so only for the originating
+    /// session.
     pub(crate) originated: Vec<Arc<Call>>,
-    /// RTCP reports. They have an update of their own, without a log entry or time.
+    /// RTCP reports. They arrive in a separate update, without a log entry or timestamp.
     pub(crate) rtcp: Vec<(Arc<Call>, LegId, Reports)>,
 }
 
@@ -55,22 +56,22 @@ pub struct Change<T> {
 #[derive(Clone)]
 pub struct Call {
     pub id: CallId,
-    /// Its row, for the structure only: numbers and variables in it are not masked.
+    /// The underlying row. Use it for structure only: its numbers and variables are not masked.
     pub row: Arc<CallRow>,
-    /// Its legs, including ended ones, without monitoring supervisors.
+    /// All legs, including ended ones but excluding monitoring supervisors.
     pub legs: Vec<Leg>,
     pub dialled: String,
     /// The target of the last transfer.
     pub transferred_to: String,
     pub variables: Variables,
-    /// The queue in which it waits.
+    /// The queue the call is waiting in.
     pub queue: Option<QueueName>,
-    /// Its position in its last queue when the row changed.
+    /// The position in its most recent queue, as of the last row change.
     pub position: u64,
     /// The first position that this node saw.
     pub first_position: u64,
     pub queue_length: u64,
-    /// It has ended or left the scope; no change follows.
+    /// The call has ended or left the scope; no further change follows.
     pub is_over: bool,
 }
 
@@ -85,13 +86,13 @@ pub struct Leg {
     pub trunk: Option<TrunkName>,
     /// The agent to whom a queue offered the call.
     pub agent: Option<AgentId>,
-    /// That agent's names in the queue.
+    /// That agent's member labels in the queue.
     pub member: MemberLabels,
-    /// We called the party.
+    /// The switch dialled this party.
     pub is_outgoing: bool,
     pub started_at: TimeMs,
     pub is_answered: bool,
-    /// The party holds the others.
+    /// This party has put the call on hold.
     pub is_held: bool,
     pub ended: Option<Cause>,
 }
@@ -105,9 +106,9 @@ pub struct Agent {
     pub extension: Option<Extension>,
     pub signed_in: bool,
     pub state: AgentState,
-    /// The not-ready reason, which may wait for the end of a call.
+    /// The not-ready reason, which may be pending until the current call ends.
     pub paused: Option<String>,
-    /// The queues served, including loans, without those that the agent has left.
+    /// The queues served, including temporary assignments and excluding those the agent has left.
     pub queues: Vec<QueueName>,
     /// Per-queue state. It is not scoped: read it only for `queues`.
     pub memberships: BTreeMap<QueueName, QueueMembership>,
@@ -159,7 +160,7 @@ impl Call {
         }
     }
 
-    /// Counts what rings for an Originate: the first party, and monitoring supervisors' phones.
+    /// Counts the parties ringing for an Originate: the first party and any monitoring supervisors.
     pub(crate) fn originating_parties(&self) -> usize {
         if self.is_over {
             return 0;
@@ -170,12 +171,12 @@ impl Call {
         monitors.count() + usize::from(self.row.is_ringing_first_party())
     }
 
-    /// The leg with this id. One that has left the call and returned is there twice.
+    /// The leg with this id. A leg that left the call and returned appears twice; the live one wins.
     pub fn leg(&self, id: LegId) -> Option<&Leg> {
         self.legs.iter().filter(|leg| leg.id == id).max_by_key(|leg| leg.is_live())
     }
 
-    /// The last state of a call that has left the scope, or whose end this node has skipped.
+    /// The final state of a call that has left the scope, or whose end this node skipped.
     pub(crate) fn ended(&self) -> Self {
         let mut call = Self { is_over: true, queue: None, ..self.clone() };
         for leg in &mut call.legs {

@@ -1,9 +1,9 @@
-//! The HTTP and WebSocket interface of a node, and its figures for monitoring.
+//! A node's HTTP and WebSocket API, and its metrics.
 //!
-//! | module | what it does |
+//! | module | purpose |
 //! |---|---|
-//! | [`api`] | all operations of the interface |
-//! | [`metrics`] | figures for Prometheus |
+//! | [`api`] | all API operations |
+//! | [`metrics`] | Prometheus metrics |
 
 pub mod api;
 pub mod limits;

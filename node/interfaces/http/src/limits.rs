@@ -1,47 +1,46 @@
-//! The limits of this crate, each with its reason, beside those that the daemon shares.
+//! This crate's limits and their rationale, in addition to those shared across the daemon.
 
 use std::time::Duration;
 
 pub use strowger_platform::limits::*;
 
-/// Unknown parameters and fields that a response names; further ones are omitted. Proxies limit a response's headers,
-/// nginx to 4 KiB.
+/// Unknown parameters and fields listed in a response; the rest are omitted. Proxies limit response headers, nginx to 4
+/// KiB.
 pub const UNKNOWN_INPUTS_MAX: usize = 20;
 
 /// Each of those names is truncated to this many bytes.
 pub const UNKNOWN_INPUT_BYTES_MAX: usize = 100;
 
-/// Customers at whom one request for a trial looks; the next request goes on. A rule that fits nobody would
-/// otherwise take minutes.
+/// Customers scanned per campaign dry run request; the next request resumes from the cursor. A rule that matches no
+/// customer would otherwise take minutes.
 pub const CUSTOMERS_TRIED: usize = 20_000;
 
-/// After this time a request for a trial is answered with the customers looked at so far.
+/// Time budget per dry run request, after which it returns partial results.
 pub const CUSTOMERS_TRY_TIME: Duration = Duration::from_secs(2);
 
-/// Customers whom one answer to a trial names.
+/// Matching customers listed per dry run response.
 pub const CUSTOMERS_NAMED: usize = 100;
 
 pub const IMPORT_UPLOAD_ROWS: usize = 1_000;
 
 pub const IMPORT_BYTES_MAX: usize = 16 << 20;
 
-/// A call that is promised for now is due so much later, ms: long enough for the commit on a busy machine.
+/// Delay of a callback scheduled for "now", in ms: long enough for the commit on a busy machine.
 pub const CALL_BACK_NOW_MS: u64 = 2_000;
 
-/// A value counts as just confirmed if it was so within this time, ms: clocks of nodes may differ by less.
+/// A value confirmed within this many ms counts as just confirmed. Clock skew between nodes is smaller.
 pub const CONFIRMED_JUST_MS: u64 = 5_000;
 
-/// Length of a directory or customer search; a longer one is refused.
+/// Maximum length of a directory or customer search.
 pub const DESK_QUERY_CHARS: usize = 100;
 
 /// Results of an agent's customer search: enough to identify a caller, too few to export a list.
 pub const DESK_MATCHES: usize = 10;
 
-/// Products that an agent is offered for some words.
+/// Results of an agent's product search.
 pub const PRODUCTS_FOUND_MAX: usize = 20;
 
-/// Cases that are looked at for one part of a list. If few of them are meant, the part is short, and says where the
-/// next one begins.
+/// Cases scanned per page. If few of them match, the page is short and carries a cursor.
 pub const CASES_READ: usize = 10_000;
 
 /// Bytes of a request body, other than a site upload.
@@ -50,11 +49,10 @@ pub const BODY_BYTES_MAX: usize = 64 << 10;
 /// Bytes of a site upload: its text and 128 MiB of attachments in base64.
 pub const UPLOAD_BYTES_MAX: usize = 180 << 20;
 
-/// Longest time for a TLS handshake; a slower client is cut off.
+/// TLS handshake timeout.
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Longest time from a connection (or its handshake) to the header of its first request. A
-/// client that sends no request is cut off.
+/// Timeout from accept (or the TLS handshake) to the header of the first request.
 pub const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Bounded CDR scans behind one call history page; a link continues the search.
@@ -63,22 +61,20 @@ pub const HISTORY_SCANS_MAX: usize = 10;
 /// Words in a CDR search, each of which is compared with every scanned CDR.
 pub const SEARCH_WORDS_MAX: usize = 10;
 
-/// Longest time from a response to the header of the next request; then the connection is
-/// closed. Monitoring usually asks every 60 s or more often, so connections are seldom closed
-/// just as a request arrives.
+/// Timeout from a response to the header of the next request. Monitoring systems usually poll at least every 60 s, so
+/// connections are rarely closed just as a request arrives.
 pub const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
 
-/// TCP keep-alive for clients of the HTTP interface: it begins after this silence …
+/// Idle time before TCP keepalive probes start on API connections.
 pub const PROBE_AFTER: Duration = Duration::from_secs(30);
 
-/// … at this interval …
+/// Interval between TCP keepalive probes.
 pub const PROBE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// If there are at most this many calls and agents, the whole state is checked, else only its
-/// counts.
+/// Up to this many calls and agents, all invariants are checked; beyond it, only the counters.
 pub const CHECKED_WHOLE_MAX: usize = 2_000;
 
-/// Broken invariants shown at most.
+/// Maximum invariant violations reported.
 pub const BREACHES_SHOWN_MAX: usize = 16;
 
 pub const CHAT_TEXT_CHARS: usize = 4_000;
@@ -95,16 +91,16 @@ pub const CHAT_PICTURE_BYTES: usize = 10 << 20;
 /// Uploads per client address and node, which bounds the disk space that one address can take.
 pub const CHAT_PICTURES_PER_HOUR: u32 = 30;
 
-/// The time for an upload: the largest picture at 1 Mbit/s.
+/// Upload timeout: enough for the largest picture at 1 Mbit/s.
 pub const CHAT_UPLOAD_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// The URL of a visitor's page, which every node holds in memory. The rest is cut off.
+/// A visitor's page URL is truncated to this length, since every node holds it in memory.
 pub const CHAT_PAGE_URL_BYTES: usize = 500;
 
-/// A WebSocket client that has stopped answering pings for this long counts as gone.
+/// A WebSocket client that has not answered pings for this long counts as disconnected.
 pub const PONG_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Messages that are read at once for a resuming visitor.
+/// Messages read per batch for a resuming visitor.
 pub const CHAT_PAGE: usize = 50;
 
 /// Interval of status frames, which update the queue position and let the widget detect a dead node.
@@ -121,63 +117,61 @@ pub const CHAT_CALLBACKS_PER_HOUR: u32 = 3;
 
 pub const EVENT_READERS_MAX: usize = 256;
 
-/// Event readers at once with the same token, unless it is an administrator's.
+/// Concurrent event subscribers per token, except for administrators.
 pub const EVENT_READERS_PER_TOKEN: usize = 64;
 
-/// Places among them that only administrators get.
+/// Subscriber slots reserved for administrators.
 pub const EVENT_READERS_KEPT: usize = 16;
 
-/// How often a node looks whether its file with the admin token is right, beside every renewal.
+/// How often a node verifies its admin token file, in addition to every renewal.
 pub const TOKEN_FILE_LOOK: Duration = Duration::from_secs(10);
 
-/// After a look at the admin token, the next entries of the log are waited for this long, so that a
-/// busy node does not look after each.
+/// Minimum delay between checks for an admin token renewal, so that a busy node does not check after every log entry.
 pub const TOKEN_FILE_REST: Duration = Duration::from_millis(500);
 
-/// Longest time one write to an event reader may take; a slower reader is cut off.
+/// Write timeout for an event subscriber; a slower one is disconnected.
 pub const EVENT_WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Interval of pings to event readers. A reader that has vanished is noticed, and readers
-/// notice a node that has stopped.
+/// Ping interval on the event stream, so that each side detects a dead peer.
 pub const EVENT_PING: Duration = Duration::from_secs(5);
 
-/// Longest wait for the commit of a site, which carries all its secrets.
+/// Commit timeout for a site, which carries all its secrets.
 pub const SITE_COMMIT_DEADLINE: Duration = Duration::from_secs(20);
 
 /// Edits per request. Each scans its section; larger changes belong in a site file.
 pub const SITE_EDITS_MAX: usize = 200;
 
-/// Their size as JSON, excluding uploads.
+/// Maximum JSON size of a request's edits, excluding uploads.
 pub const SITE_EDITS_BYTES_MAX: usize = 64 << 10;
 
-/// How often an edit without a base version is tried against concurrent changes before it fails with 409.
+/// Attempts for an edit without a base version that races with concurrent changes, before it fails with 409.
 pub const SITE_EDIT_ATTEMPTS: u32 = 50;
 
-/// The longest agent loan; anything longer belongs in the configuration.
+/// The longest temporary assignment; anything longer belongs in the configuration.
 pub const LOAN_SECONDS_MAX: u64 = 30 * 86_400;
 
-/// Longest wait for another node's answer about itself.
+/// Timeout for a peer's status response.
 pub const PEER_STATUS_DEADLINE: Duration = Duration::from_millis(300);
 
-/// Longest wait for another node's SIP messages of a call.
+/// Timeout for fetching a call's SIP messages from a peer.
 pub const LADDER_DEADLINE: Duration = Duration::from_secs(2);
 
-/// Events that are read to find those of one call; later ones are left out.
+/// Events scanned to find those of one call; later ones are omitted.
 pub const LADDER_EVENTS_READ: usize = 500_000;
 
-/// How long after the end of a call its last events may come, ms.
+/// How long after a call ends its last events may occur, in ms.
 pub const LADDER_AFTER_MS: u64 = 60_000;
 
-/// How long an extension shows that one of its phones had a wrong password, ms.
+/// How long an extension shows a failed login, in ms.
 pub const LOGIN_SHOWN_MS: u64 = 600_000;
 
-/// Pages of events in which failed logins are looked for, the newest first.
+/// Pages of events scanned for failed logins, newest first.
 pub const LOGIN_PAGES: usize = 10;
 
-/// Answers that one search gives.
+/// Results per FAQ search.
 pub const FAQ_FOUND_MAX: usize = 50;
 
-/// One answer looks for so long for customers whom a formula picks. The next request goes on.
+/// Time budget per segment preview request; the next request resumes from the cursor.
 pub const TRY_TIME: Duration = Duration::from_secs(2);
 
 pub const LIST_NAME_BYTES: usize = 100;
@@ -187,5 +181,5 @@ pub const LIST_HEADING_BYTES: usize = 256;
 
 pub const RECYCLE_ENTRIES: usize = 100;
 
-/// Bytes of lead text in one command, so that it fits a log entry.
+/// Bytes of lead text per command, so that it fits in a log entry.
 pub const LEAD_BATCH_BYTES: usize = 256 << 10;

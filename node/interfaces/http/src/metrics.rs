@@ -1,4 +1,4 @@
-//! The metrics text for Prometheus, from the same figures as the rest of the interface.
+//! The Prometheus exposition, built from the same statistics as the rest of the API.
 
 pub mod channels;
 pub mod jobs;
@@ -19,7 +19,7 @@ use strowger_platform::memory::Memory;
 
 #[derive(Debug)]
 pub struct MetricsSnapshot<'a> {
-    /// Totals of the queues.
+    /// Per-queue totals.
     pub figures: &'a [api::CallStats],
     pub trunks: &'a [api::Trunk],
     pub alarms: &'a [api::Alarm],
@@ -27,56 +27,56 @@ pub struct MetricsSnapshot<'a> {
     pub nodes: &'a BTreeMap<&'static str, u64>,
     pub leads: bool,
     pub disk_free: Option<u64>,
-    /// Expiry of the active CA in ms since 1970, if it has one.
+    /// Expiry of the active CA in Unix ms, if it has one.
     pub ca_expires_ms: Option<u64>,
-    /// Open cases, for each kind that has some.
+    /// Open cases, for each kind that has any.
     pub cases: &'a [CaseSumRow],
     /// Live calls.
     pub calls: u64,
     pub registrations: u64,
-    /// Agreement and storage.
+    /// Raft and storage statistics.
     pub cluster: &'a ClusterStats,
     /// RTP port pairs in use on this node.
     pub rtp_ports: u64,
-    /// RTP packets transcoded here between far ends without a common codec since the node started.
+    /// RTP packets transcoded on this node since startup, between endpoints without a common codec.
     pub rtp_transcoded: u64,
     /// CPU load of the busiest media thread, in percent.
     pub media_load: u64,
-    /// RTP packets that the kernel has relayed here since the node started.
+    /// RTP packets relayed in the kernel on this node since startup.
     pub rtp_in_kernel: u64,
-    /// Memory of the SIP messages that are kept for ladders.
+    /// Memory used by the SIP messages retained for ladders.
     pub ladder_bytes: u64,
     /// Live call actors on this node.
     pub call_actors: u64,
-    /// Tasks of this node's runtime that have not ended.
+    /// Live async tasks on this node.
     pub tasks: u64,
     /// SIP messages received and sent since the node started.
     pub sip_messages: (u64, u64),
-    /// Protocol, cause and number of the messages dropped since the node started.
+    /// Messages dropped since startup, as (protocol, cause, count).
     pub dropped: &'a [(&'static str, &'static str, u64)],
-    /// Cause and number of strangers' calls refused since the node started.
+    /// Guest calls rejected since startup, by cause.
     pub refused: &'a [(&'static str, u64)],
-    /// Logins that have failed since the node started.
+    /// Failed logins since startup.
     pub logins_failed: u64,
-    /// Sources that all nodes hold back.
+    /// Sources banned cluster-wide.
     pub banned_sources: u64,
-    /// Scores of five seconds of sound each since the node started, by kind of far end.
+    /// MOS of each five-second audio interval since startup, by kind of far end.
     pub scores: &'a [(&'static str, MosHistogram)],
-    /// Live calls of this node with sound in one direction only.
+    /// Live calls on this node with one-way audio.
     pub one_way_calls: u64,
-    /// Requests of phones for their settings since the node started, by outcome.
+    /// Phone provisioning requests since startup, by outcome.
     pub phone_files: &'a [(&'static str, u64)],
-    /// Counts of what flows have looked up here.
+    /// IVR data dip counters on this node.
     pub look_ups: &'a [LookupCounts],
-    /// Requests refused since the node started because their token does not permit them, by token.
+    /// Requests rejected as forbidden since startup, by token.
     pub forbidden: &'a BTreeMap<String, u64>,
     pub event_readers: u64,
-    /// Checks of the state that found an invariant broken.
+    /// State checks that found an invariant violation.
     pub breaches: u64,
     pub memory: Memory,
 }
 
-/// The metrics as text, format version 0.0.4.
+/// Renders the metrics in the Prometheus text format, version 0.0.4.
 pub fn render(readings: &MetricsSnapshot<'_>) -> String {
     let mut out = String::with_capacity(4_096);
     type Total = (&'static str, fn(&api::CallStats) -> u64);
@@ -245,7 +245,7 @@ pub fn render(readings: &MetricsSnapshot<'_>) -> String {
     out
 }
 
-/// Questions of flows, and the time that their answers took.
+/// IVR data dip counts and response times.
 fn looked_up(out: &mut String, look_ups: &[LookupCounts]) {
     let name = "strowger_look_ups_total";
     let help = "IVR lookups on this node, by lookup and outcome: kept is a cache hit, spared is skipped \
@@ -310,7 +310,7 @@ fn health(out: &mut String, readings: &MetricsSnapshot<'_>) {
     }
 }
 
-/// The clock of this node, and the time that its commands take to be committed.
+/// This node's clock offset and commit latency.
 fn agreement(out: &mut String, cluster: &ClusterStats) {
     let name = "strowger_clock_offset_seconds";
     let help = "Estimated clock offset of this node from the leader.";
@@ -335,7 +335,7 @@ fn agreement(out: &mut String, cluster: &ClusterStats) {
     line(out, &format!("{name}_count"), &[], count);
 }
 
-/// How calls sound that pass this node.
+/// Audio quality of the calls passing through this node.
 fn sound(out: &mut String, readings: &MetricsSnapshot<'_>) {
     let name = "strowger_sound_mos";
     let help = "MOS of received audio, sampled every five seconds per call leg.";
@@ -360,7 +360,7 @@ fn sound(out: &mut String, readings: &MetricsSnapshot<'_>) {
     line(out, name, &[], readings.one_way_calls);
 }
 
-/// How the sound of far ends arrives: losses, jitter and round trip.
+/// Inbound RTP statistics: packet loss, jitter and round-trip time.
 fn arrival(out: &mut String, scores: &[(&'static str, MosHistogram)]) {
     type Count = (&'static str, &'static str, fn(&MosHistogram) -> u64);
     let counts: [Count; 2] = [
@@ -400,7 +400,7 @@ fn arrival(out: &mut String, scores: &[(&'static str, MosHistogram)]) {
     }
 }
 
-/// The waits of answered calls as a histogram, a bucket for each doubling.
+/// A histogram of answered calls' wait times, with bucket bounds that double.
 fn waits(out: &mut String, figures: &[api::CallStats]) {
     let name = "strowger_queue_wait_seconds";
     head(out, name, "histogram", "Wait time of answered calls.");
@@ -422,12 +422,12 @@ fn waits(out: &mut String, figures: &[api::CallStats]) {
     }
 }
 
-/// Hundredths as whole ones, without trailing zeros.
+/// Formats hundredths as a decimal, without trailing zeros.
 fn hundredths(count: u64) -> String {
     seconds(count.saturating_mul(10))
 }
 
-/// Milliseconds as seconds, without trailing zeros.
+/// Formats milliseconds as seconds, without trailing zeros.
 fn seconds(ms: u64) -> String {
     let text = format!("{}.{:03}", ms / 1_000, ms % 1_000);
     text.trim_end_matches('0').trim_end_matches('.').to_owned()

@@ -1,4 +1,4 @@
-//! Proposes the changes that requests want, and answers with what was committed.
+//! Proposes commands on behalf of requests and returns the committed result.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::error::ApiError;
 use crate::security::principal::with_author;
 use crate::{NodeContext, idempotency, limits};
 
-/// Letters of a command id or of a reason.
+/// Maximum length of a command id or reason, in characters.
 pub const WORDS_MAX: usize = 128;
 
 impl NodeContext {
@@ -41,7 +41,7 @@ async fn propose(context: &NodeContext, command: &Command, deadline: Duration) -
     let command = with_author(command);
     let reply = tokio::select! {
         reply = context.commands.propose(&command, deadline) => reply,
-        // The majority was lost while the change was under way: its outcome is unknown.
+        // Quorum was lost while the command was in flight, so its outcome is unknown.
         () = context.until_quorum_lost() => return Err(outcome_unknown()),
     };
     match reply {
@@ -56,8 +56,8 @@ async fn propose(context: &NodeContext, command: &Command, deadline: Duration) -
     }
 }
 
-/// Waits until this node has applied a change that the leader has confirmed, so that the next
-/// request here finds it.
+/// Waits until this node has applied a change that the leader has confirmed, so that the next request to this node sees
+/// it.
 pub async fn wait_applied(context: &NodeContext, is_there: impl Fn(&strowger_state::State) -> bool) {
     let until = Instant::now() + limits::APPLY_WAIT;
     while !is_there(&context.state.read()) && Instant::now() < until {
@@ -65,9 +65,9 @@ pub async fn wait_applied(context: &NodeContext, is_there: impl Fn(&strowger_sta
     }
 }
 
-/// A row that a change has written, once this node has applied it too: the leader may have answered before. `None` if
-/// that takes too long, or if somebody has removed the row meanwhile. Report that as [`outcome_unknown`]: a 404 would
-/// tell the client that its change failed.
+/// Waits for a row that a command wrote, since the leader may reply before this node has applied it. `None` on timeout,
+/// or if the row has been deleted meanwhile. Report that as [`outcome_unknown`]: a 404 would imply that the change
+/// failed.
 pub async fn wait_stored<T: Send + 'static>(
     context: &NodeContext,
     read: impl Fn(&dyn RowsRead) -> Option<T> + Clone + Send + 'static,
@@ -87,8 +87,8 @@ pub fn unexpected_reply(reply: &Reply) -> ApiError {
     ApiError::new(code::START, what, "check this node's log")
 }
 
-/// Notes in the audit trail what the present request does, when no command does it. A tick changes
-/// nothing but what is due anyway.
+/// Records the current request in the audit trail when it commits no command of its own. A tick only runs what is
+/// already due.
 pub async fn audit_request(context: &NodeContext) -> Result<(), ApiError> {
     let noted = commit(context, &Command::Tick, limits::COMMIT_DEADLINE).await;
     noted.map(drop)

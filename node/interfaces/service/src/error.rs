@@ -52,8 +52,7 @@ impl ApiError {
         Self::new(code::NOT_FOUND, format!("no such {what}"), next)
     }
 
-    /// There is nothing of this name, but perhaps others of its kind: the nearest is suggested, or the
-    /// first ones are named.
+    /// A not-found error that suggests the nearest known name, or else lists the first few.
     pub fn unknown_name<'k>(kind: &str, name: &str, known: impl Iterator<Item = &'k str> + Clone) -> Self {
         let next = match nearest(name, known.clone()) {
             Some(near) => format!("did you mean {near}?"),

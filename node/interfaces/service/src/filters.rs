@@ -1,5 +1,4 @@
-//! Filters name agents, queues, client companies and customers as people do: by an id, by a name, or by the
-//! beginning of one. Here such a word becomes the id, for all lists of the interface.
+//! Resolves list filters to ids. A filter may identify an agent, queue, client or customer by id, name or name prefix.
 
 use strowger_analytics::statistics::StatsGrouping;
 use strowger_api::named::{NameCandidate, NameMatch, format_candidates};
@@ -20,10 +19,10 @@ use crate::security::principal::{Principal, scope};
 use crate::{limits, view};
 
 impl NodeContext {
-    /// The id of the thing that a filter names; `None` without a filter.
+    /// Resolves a filter to an id; `None` without a filter.
     ///
     /// # Errors
-    /// Nothing has this name, or several things fit equally well.
+    /// The name is unknown or ambiguous.
     pub fn resolve_filter(&self, of: StatsGrouping, word: Option<&str>) -> Result<Option<String>, ApiError> {
         let Some(word) = word else {
             return Ok(None);
@@ -31,8 +30,8 @@ impl NodeContext {
         meant(&self.state.read(), &scope(), of, word).map(Some)
     }
 
-    /// Refuses a search by number to a bearer who is not shown whole numbers: with enough searches, the hidden digits
-    /// would come out.
+    /// Forbids searching by number if the principal sees masked numbers, since repeated searches would reveal the
+    /// hidden digits.
     pub fn permit_number_search(&self) -> Result<(), ApiError> {
         let bearer = Principal::current()?;
         if bearer.mask.shows_numbers() {
@@ -42,7 +41,7 @@ impl NodeContext {
         Err(self.forbid(&bearer, why))
     }
 
-    /// The same for names.
+    /// Forbids searching by name if names are masked.
     pub fn permit_name_search(&self) -> Result<(), ApiError> {
         let bearer = Principal::current()?;
         if !bearer.mask.hides_names() {
@@ -53,7 +52,7 @@ impl NodeContext {
     }
 }
 
-/// The id of the thing that a word means.
+/// Resolves an id, name or name prefix to an id.
 fn meant(state: &State, scope: &AccessScope, of: StatsGrouping, word: &str) -> Result<String, ApiError> {
     let seen = |name: &String| scope.sees_stats(state, of, name);
     let subjects = strowger_analytics::statistics::subjects(state, of).into_iter();
@@ -66,8 +65,8 @@ fn meant(state: &State, scope: &AccessScope, of: StatsGrouping, word: &str) -> R
         })
         .collect();
     let known = || subjects.iter().map(|(id, name)| NameCandidate { id, name: name.as_deref() });
-    // Queues and agents of the past have figures. Of others that the site has no more, and of all that the
-    // bearer does not see, only their records know.
+    // Deleted queues and agents keep their statistics, so that list is exhaustive. Other deleted subjects, and those
+    // outside the principal's scope, appear only in their records.
     let are_all = scope.is_unrestricted() && matches!(of, StatsGrouping::Queue | StatsGrouping::Agent);
     let found = if are_all { NameMatch::resolve(word, known()) } else { NameMatch::resolve_exact(word, known()) };
     match found {
@@ -81,18 +80,18 @@ fn meant(state: &State, scope: &AccessScope, of: StatsGrouping, word: &str) -> R
     }
 }
 
-/// The refusal of a word that fits several things of a kind.
+/// The error for a query with several matches.
 fn several(kind: &str, word: &str, fitting: &[NameCandidate<'_>]) -> ApiError {
     let what = format!("more than one {kind} matches \"{word}\"");
     let next = format!("specify one of: {}", format_candidates(fitting));
     ApiError::bad_request(what, &next)
 }
 
-/// The customer whom a filter names: by id, by number, or by name. Somebody who may not list customers has to
-/// know the id. Nobody finds a customer by something that is hidden.
+/// Resolves a customer filter by id, number or name. A principal who may not list customers must give the id, and
+/// masked data never matches.
 ///
 /// # Errors
-/// Nobody has this name, or several fit equally well.
+/// The name is unknown or ambiguous.
 pub async fn resolve_customer_filter(
     context: &NodeContext,
     word: Option<&str>,
@@ -150,7 +149,7 @@ mod tests {
 
     use super::*;
 
-    /// Amy Lee and Amy Wong serve the queue `sales`; `sales-old` is there no more.
+    /// Amy Lee and Amy Wong serve the queue `sales`; `sales-old` has been deleted.
     fn state() -> State {
         let text = "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
                     domain = \"t.example\"\n[[extension]]\nrange = \"1001\"\nname = \"Amy Lee\"\n\
@@ -188,7 +187,7 @@ mod tests {
             (StatsGrouping::Agent, "wong", "a2"),
             (StatsGrouping::Agent, "a2", "a2"),
             (StatsGrouping::Queue, "Sales", "sales"),
-            // The records of a queue outlast it.
+            // A queue's records outlive it.
             (StatsGrouping::Queue, "sales-old", "sales-old"),
             (StatsGrouping::Client, "gone", "gone"),
         ] {

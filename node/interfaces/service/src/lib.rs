@@ -67,10 +67,10 @@ use tokio_util::sync::CancellationToken;
 use crate::pbx::provisioning::ProvisioningServer;
 use crate::security::access_scope::AccessScope;
 
-/// The rest of the node, as the interface sees it.
+/// The service layer's interface to the rest of the node.
 #[async_trait]
 pub trait NodeFacade: Send + Sync + 'static {
-    /// The engine's rule for lead imports, which previews run.
+    /// The engine's lead import function, used for previews.
     fn import_leads(&self) -> ImportLeads;
     /// True once SIP is served on every service address this node holds.
     fn serves_sip(&self) -> bool;
@@ -91,26 +91,26 @@ pub trait NodeFacade: Send + Sync + 'static {
         None
     }
     fn call_actors(&self) -> u64;
-    /// Tasks of signalling and calls. Those of requests run elsewhere and are not counted here.
+    /// Live signalling and call tasks. Request tasks run elsewhere and are not counted.
     fn tasks(&self) -> u64 {
         0
     }
     /// SIP messages received and sent since start.
     fn sip_messages(&self) -> (u64, u64);
-    /// The SIP messages of these legs that this node has sent and received itself.
+    /// The SIP messages that this node sent and received for these legs.
     fn sip_trace(&self, _threads: &[String]) -> Vec<TracedMessage> {
         Vec::new()
     }
-    /// The memory that all kept SIP messages take, in bytes.
+    /// Memory used by retained SIP messages, in bytes.
     fn sip_trace_bytes(&self) -> u64 {
         0
     }
-    /// Forgets the SIP messages of calls if the predicate is true for the text of one of them.
+    /// Purges the SIP trace of every call with a message that matches the predicate.
     fn purge_sip_traces(&self, _is_written: &dyn Fn(&str) -> bool) {}
     /// Messages dropped since start, by cause: SIP first, then RTP.
     fn dropped(&self) -> Vec<(&'static str, &'static str, u64)>;
 
-    /// The node's data folder. It has the files that operators' commands need to reach the cluster.
+    /// The node's data directory, which holds the files that the CLI needs to reach the cluster.
     fn data_dir(&self) -> Option<PathBuf> {
         None
     }
@@ -122,15 +122,15 @@ pub trait NodeFacade: Send + Sync + 'static {
         true
     }
 
-    /// After a start, waits a moment until this node has reported its networks.
+    /// After start-up, waits briefly until this node has reported its networks.
     async fn wait_networks_reported(&self) {}
 
-    /// The first of these addresses at which another machine answers, and its hardware address.
+    /// The first of these addresses that another host already uses, with that host's MAC address.
     async fn find_address_conflict(&self, _addresses: Vec<IpAddr>) -> Option<(IpAddr, [u8; 6])> {
         None
     }
 
-    /// The addresses for which the host in a SIP URI stands now, as this node knows them.
+    /// The addresses that the host of a SIP URI currently resolves to on this node.
     fn resolved_addresses(&self, _uri: &str) -> Vec<String> {
         Vec::new()
     }
@@ -145,33 +145,33 @@ pub trait NodeFacade: Send + Sync + 'static {
         None
     }
 
-    /// The forwards that the router in front of this site needs, in words.
+    /// Describes the port forwards that the site's router needs.
     fn port_forwards(&self, _site: &Site) -> Vec<String> {
         Vec::new()
     }
 
-    /// Refused calls of strangers since start, by cause.
+    /// Guest calls rejected since start, by cause.
     fn rejected_guest_calls(&self) -> Vec<(&'static str, u64)> {
         Vec::new()
     }
-    /// Logins that failed since start.
+    /// Failed logins since start.
     fn logins_failed(&self) -> u64 {
         0
     }
-    /// Sources that all nodes hold back, after wrong passwords or a search for accounts.
+    /// Sources banned cluster-wide for wrong passwords or account scanning.
     fn banned_sources(&self) -> u64 {
         0
     }
 
-    /// How the legs of live calls sound, those of other nodes included.
+    /// Audio quality of the legs of live calls, including those on other nodes.
     fn live_quality(&self) -> HashMap<LegId, LiveQuality> {
         HashMap::new()
     }
-    /// Scores of five seconds of sound each since start, by kind of far end.
+    /// MOS histograms of five-second intervals since start, by kind of far end.
     fn mos_counts(&self) -> Vec<(&'static str, MosHistogram)> {
         Vec::new()
     }
-    /// Live calls here with sound in one direction only.
+    /// Live calls on this node with one-way audio.
     fn one_way_calls(&self) -> u64 {
         0
     }
@@ -181,12 +181,12 @@ pub trait NodeFacade: Send + Sync + 'static {
         false
     }
 
-    /// How many recordings of calls have lost their sound, and which messages and greetings in mailboxes.
+    /// The number of call recordings whose audio is lost, and the affected voicemail messages and greetings.
     fn lost_audio(&self) -> (u64, BTreeSet<RecordingId>) {
         (0, BTreeSet::new())
     }
 
-    /// Answers what flows look up.
+    /// The service that performs data dips for flows.
     fn lookups(&self) -> Option<Arc<Lookups>> {
         None
     }
@@ -201,69 +201,69 @@ pub struct NodeContext {
     pub analytics: Arc<Analytics>,
     /// Keys and credentials.
     pub vault: Arc<Vault>,
-    /// Sound files.
+    /// Audio files.
     pub blobs: Arc<Blobs>,
-    /// The content of attachments.
+    /// Attachment storage.
     pub attachments: Attachments,
     pub gauges: Arc<dyn NodeFacade>,
     pub conditions: NodeAlarms,
     /// The certificates that this node serves.
     pub certificates: Certificates,
-    /// Set when the node shuts down: it is not ready any more.
+    /// Fails the readiness check once shutdown begins.
     pub ending: AtomicBool,
     /// Set if the node file names no mail server.
     pub without_mail: AtomicBool,
-    /// Cancelled to end event readers and the listener.
+    /// Cancelled to stop event subscribers and the listener.
     pub stop: CancellationToken,
     /// Backups are taken one at a time.
     pub backups: Arc<tokio::sync::Semaphore>,
     /// The progress of continuous backup; `None` unless the node file configures it.
     pub continuous_backup: tokio::sync::watch::Sender<Option<Progress>>,
-    /// Files with all data of a person are written a few at a time.
+    /// Limits concurrent personal data exports.
     pub person_files: Arc<tokio::sync::Semaphore>,
     /// Imports run one at a time.
     pub imports: tokio::sync::Semaphore,
     /// Limits concurrent SQL queries.
     pub query_slots: crate::statistics::sql::QuerySlots,
     pub readers: crate::operations::event_readers::EventSubscribers,
-    /// The newest events, shared by those streams.
+    /// The newest events, shared by all event streams.
     pub event_tail: crate::operations::event_readers::EventTail,
     /// Subscriptions to conversations, inboxes and outboxes.
     pub conversations: crate::conversation::Subscriptions,
-    /// The broken invariants that the last check of the state found, as texts.
+    /// Invariant violations found by the last state check.
     pub broken: parking_lot::Mutex<Vec<String>>,
-    /// Checks since the start that found a broken invariant.
+    /// State checks since start that found a violation.
     pub breaches: AtomicU64,
-    /// Requests that were refused for want of rights.
+    /// Requests refused for insufficient permissions.
     pub forbidden: crate::security::principal::ForbiddenCounts,
-    /// How many commands each token may still give.
+    /// Per-token command rate limit.
     pub allowance: crate::security::rate_limit::TokenRateLimiter,
     pub chat: crate::conversation::chat_limits::ChatLimits,
     /// Who is connected or typing in web chat.
     pub presence: crate::conversation::presence::Presence,
     /// Login rate limits and the identity provider.
     pub logins: crate::security::login::Logins,
-    /// Recordings that somebody has begun to hear lately.
+    /// Recently started playbacks of recordings.
     pub heard: crate::recording::playback_audit::PlaybackAudit,
-    /// Texts that agents type now.
+    /// Drafts that agents are typing.
     pub notes: crate::desktop::notes::DraftDebouncer,
-    /// The files of phones that set themselves up.
+    /// Serves auto-provisioning files to phones.
     pub phone_files: ProvisioningServer,
-    /// Phones in the pages of agents.
+    /// Softphones in the agent desktop.
     pub page_phones: crate::desktop::softphone::SoftphonePorts,
     /// Where the next `queue_log` export resumes reading agent events.
     pub queue_members: parking_lot::Mutex<crate::statistics::queue_log::MemberCheckpoint>,
-    /// Since when each alarm exists.
+    /// When each active alarm was raised.
     pub open_alarms: crate::operations::open_alarms::OpenAlarms,
     /// Nodes that were admitted and have not started.
     pub newcomers: crate::operations::open_alarms::UnstartedNodes,
     pub reached: crate::cluster::quorum::LastQuorum,
     pub sign_of_life: crate::cluster::liveness::SignallingLiveness,
-    /// The counts of the past that the board needs.
+    /// Rolling-window statistics for the dashboard.
     pub recent: RollingStats,
     pub boards: crate::acd::board_cache::BoardCache,
     pub questions: crate::desktop::faq_cache::FaqCache,
-    /// The archive of recordings, if the node file has one.
+    /// The recording archive, if the node file configures one.
     pub archive: OnceLock<Arc<Archive>>,
 }
 
@@ -308,7 +308,7 @@ impl NodeContext {
         self.until(|state| state.sites.values().any(|row| uses(&row.site))).await;
     }
 
-    /// Tells an agent's actor that a desktop is open, if this is the scope of an agent's token.
+    /// Notifies an agent's actor that its desktop is open. Does nothing for other scopes.
     pub fn report_desktop_open(&self, scope: &AccessScope) {
         let tenant = tenant(&self.state.read());
         if let (AccessScope::Agent(agent, _), Some(tenant), Some(host)) = (scope, tenant, self.gauges.actors()) {
@@ -321,7 +321,7 @@ impl NodeContext {
         Catalog::new(&self.cluster, &self.vault).with_archive(self.archive.get().cloned())
     }
 
-    /// The interface of a node, not yet listening.
+    /// Creates the context; it does not start a listener.
     pub fn new(
         cluster: Cluster,
         state: SharedState,
@@ -399,8 +399,8 @@ impl NodeContext {
         why
     }
 
-    /// True if this node takes part in the cluster, but its machine cannot serve: it lacks disk space, or the rights
-    /// or the network for its service addresses.
+    /// True if this node has quorum but its host cannot serve: it lacks disk space, or the privileges or network for
+    /// its service addresses.
     pub fn has_host_problem(&self) -> bool {
         let own = NodeId(self.cluster.node());
         self.has_quorum() && !crate::view::cluster::hosts::not_serving_reasons(&self.state.read(), own).is_empty()
@@ -411,10 +411,11 @@ impl NodeContext {
         self.state.read().meta.now.max(TimeMs(self.cluster.clock_ms()))
     }
 
-    /// Cluster time without unconfirmed jumps, for scheduled work that cannot be taken back.
+    /// Cluster time without unconfirmed clock steps, for scheduled work that is irreversible.
     pub fn confirmed_now(&self) -> TimeMs {
         let state = self.state.read();
-        // Read through the stamp, so that a step cannot fall between the date and its unconfirmed part.
+        // Derive the time from the stamp, so that a clock step cannot occur between reading the time and its
+        // unconfirmed offset.
         let now = state.meta.clock.date_of(self.cluster.stamp_ms());
         now.max(state.meta.now).before(state.meta.clock.unconfirmed_ms)
     }

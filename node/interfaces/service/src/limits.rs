@@ -1,23 +1,23 @@
-//! The limits of this crate, each with its reason, beside those that the daemon shares.
+//! This crate's limits with their rationale, plus those shared with the daemon.
 
 use std::time::Duration;
 
 pub use strowger_platform::limits::*;
 
-/// Entries in each list of the supervisors' board, callers and agents for example; the worst come first.
+/// Rows per list of the supervisor dashboard, such as callers or agents; worst first.
 pub const BOARD_ROWS: usize = 50;
 
-/// For so long the screen of an agent is told why nobody has answered the agent's call, ms.
+/// How long the desktop shows why an agent's call was not answered, ms.
 pub const UNANSWERED_SHOWN_MS: u64 = 10_000;
 
-/// A talk longer than this, and than three times the usual one, is shown to supervisors, ms.
+/// A call is flagged to supervisors once its talk time exceeds both this and three times the average, ms.
 pub const TALK_LONG_MS: u64 = 600_000;
 
-/// With fewer callers in half an hour nothing is said about the number of agents.
+/// Minimum calls per half hour for assessing staffing.
 pub const CALLS_JUDGED_MIN: u64 = 10;
 
-/// The least time between two looks at all agents and queues for boards with the same rights. Within it, all
-/// consoles share one look.
+/// Minimum interval between scans of all agents and queues for dashboards with the same permissions. Within it,
+/// consoles share one snapshot.
 pub const BOARD_REST: Duration = Duration::from_millis(100);
 
 /// Live lists are refreshed at most this often. It is the console's shortest polling interval.
@@ -26,54 +26,52 @@ pub const LIVE_FRAME: Duration = Duration::from_millis(200);
 /// Unchanged rows of a live list are rendered again within this time, the interval of audio quality scores.
 pub const LIVE_SWEEP: Duration = Duration::from_secs(5);
 
-/// A live list of up to this many rows is swept whole at every refresh.
+/// A live list of up to this many rows is swept completely at every refresh.
 pub const LIVE_ROWS_WHOLE: usize = 50;
 
-/// Boards kept for others who ask for the same; the one asked for longest ago leaves.
+/// Capacity of a response cache, with LRU eviction.
 pub const ANSWERS_SHARED: usize = 64;
 
-/// The highest age of a board that is shared while the state does not change. Sound and alarms change by
-/// themselves.
+/// Maximum age of a cached response while the state is unchanged. Audio quality and alarms change independently of the
+/// state.
 pub const ANSWER_SHARED: Duration = Duration::from_millis(250);
 
-/// Tasks of a campaign whose time is still to come that are looked at for its figures. Further ones count as if it had
-/// come.
+/// Future tasks scanned for a campaign's statistics. Any beyond this count as due.
 pub const TASKS_LATER: usize = 500;
 
-/// Cases that are looked at for that.
+/// Cases scanned to list the open ones on the desktop.
 pub const DESK_CASES_READ: usize = 200;
 
-/// The newest records that an agent's screen shows of a customer.
+/// A customer's most recent records shown on the desktop.
 pub const DESK_RECORDS: usize = 6;
 
-/// Products that are looked through for them; those behind are found by their ids only.
+/// Products scanned per search; the rest are found only by id.
 pub const PRODUCTS_LOOKED: usize = 5_000;
 
-/// How long a phone may take to fetch its settings, the commit of its password included.
+/// Timeout of a provisioning request, including the commit of the phone's password.
 pub const PHONE_FILE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Bytes of the header of a phone's request; a larger one is refused.
+/// Maximum header size of a provisioning request, in bytes.
 pub const PHONE_REQUEST_BYTES: usize = 8 << 10;
 
-/// Files a source may ask for in a row; then it gets nothing for a while. A router may have a
-/// hundred phones behind it that start at the same time, and each asks for some files.
+/// Burst of provisioning requests allowed per source. A hundred phones behind one router may boot at once, each
+/// fetching several files.
 pub const PHONE_REQUESTS: u32 = 500;
 
-/// One such request is forgiven after this time.
+/// Refill interval of the provisioning rate limit.
 pub const PHONE_REQUEST_EVERY: Duration = Duration::from_millis(50);
 
-/// Phones that are not there for which a source may ask in a row; then it gets nothing for a while.
-/// A router may have many new phones behind it.
+/// Burst of requests for unknown phones allowed per source. A router may have many new phones behind it.
 pub const PHONE_GUESSES: u32 = 100;
 
-/// One such request is forgiven after this time. To try all addresses of one maker takes months.
+/// Refill interval of the unknown-phone limit. Enumerating one vendor's MAC addresses takes months at this rate.
 pub const PHONE_GUESS_EVERY: Duration = Duration::from_secs(1);
 
-/// How often a node looks at which addresses it is to serve phones their settings.
+/// How often a node checks which addresses it should serve provisioning files on.
 pub const PHONE_FILES_LOOK: Duration = Duration::from_millis(250);
 
-/// Calls that the event stream of a limited token remembers, so that their ends are sent too. Beyond
-/// them, it begins anew and knows live calls only.
+/// Calls tracked by a scoped token's event stream, so that their end events are delivered too. On overflow it resets to
+/// the live calls.
 pub const CALLS_WATCHED: usize = 4_096;
 
 /// Directory entries in one response. The agent narrows a longer list by typing.
@@ -84,31 +82,29 @@ pub const DESK_HISTORY_MS: u64 = 7 * 24 * 3_600_000;
 
 pub const DESK_HISTORY_PAGE: usize = 30;
 
-/// Call records read for one page of a search, whether they meet its conditions or not: some
-/// tenths of a second of work. Then the answer says where to go on.
+/// CDRs scanned per search page, matching or not: a few hundred milliseconds of work. The response then carries a
+/// cursor.
 pub const RECORDS_PER_PORTION: usize = 20_000;
 
-/// Length of a call in ms up to which a search by time finds it. Records lie in the order in which
-/// calls ended, so the search ends this long after the time asked for. A day is longer than
-/// people talk.
+/// The longest call that a search by time can find, ms. CDRs are ordered by end time, so the scan extends this far past
+/// the requested range. No real call lasts a day.
 pub const CALL_MS_MAX: u64 = 24 * 3_600_000;
 
-/// How often it is checked whether a majority is reached.
+/// Polling interval while waiting for quorum or for an entry to be applied.
 pub const MAJORITY_LOOK: Duration = Duration::from_millis(20);
 
-/// Somebody who hears the same recording again within this time is not noted in the audit trail again, ms.
+/// Repeated playback of a recording by the same principal within this window is audited once, ms.
 pub const LISTENER_NOTED_MS: u64 = 3_600_000;
 
-/// Listeners remembered for that. Beyond it, some are noted again.
+/// Playbacks tracked for that deduplication. Beyond this, some are audited again.
 pub const LISTENERS_NOTED: usize = 4_096;
 
 pub const RECORDING_LINK_MS: u64 = 3_600_000;
 
-/// Entries a node may be behind the leader and still call itself ready.
+/// Log entries by which a node may lag the leader and still report ready.
 pub const READY_LAG_MAX: u64 = 1_000;
 
-/// Longest wait until this node has applied an entry that the leader has confirmed, before the
-/// result is read here.
+/// Maximum wait for this node to apply an entry confirmed by the leader before reading the result locally.
 pub const APPLY_WAIT: Duration = Duration::from_secs(2);
 
 /// How long a retry waits for the response of an unfinished request before it resumes that request itself.
@@ -117,53 +113,52 @@ pub const IDEMPOTENCY_GRACE: Duration = Duration::from_millis(500);
 /// How long a response waits to be stored under its idempotency key. Then it is sent anyway.
 pub const IDEMPOTENCY_COMPLETE: Duration = Duration::from_secs(2);
 
-/// How often a request rereads its key after a concurrent retry got ahead. Then its outcome is unknown.
+/// How many times a request rereads its key after losing a race to a concurrent retry. After that, its outcome is
+/// unknown.
 pub const IDEMPOTENCY_ATTEMPTS: usize = 4;
 
-/// How often a node checks whether newcomers have started.
+/// How often a node checks whether newly admitted nodes have started.
 pub const NEWCOMER_LOOK: Duration = Duration::from_secs(5);
 
-/// A node that has not started so long after it was admitted is an alarm, ms. Its operator needs a
-/// moment for that.
+/// Grace period for the operator to start an admitted node before an alarm is raised, ms.
 pub const NEWCOMER_LATE_MS: u64 = 60_000;
 
-/// If one code has more causes than this, they become one alarm.
+/// Above this many causes, the alarms of one code are merged into one.
 pub const CAUSES_OF_CODE_MAX: usize = 5;
 
-/// Names that an alarm lists; further ones are only counted.
+/// Names listed in an alarm; the rest are only counted.
 pub const ALARM_NAMES_MAX: usize = 100;
 
-/// Pauses whose reasons the alarm of a queue without a free agent names; the others are counted.
+/// Pause reasons listed in the alarm for a queue with no free agent; the rest are counted.
 pub const PAUSES_IN_LINE: usize = 3;
 
 /// Names in the text of an alarm, besides the first.
 pub const ALARM_NAMES_IN_LINE: usize = 5;
 
-/// Contacts that an agent's screen shows of a customer.
+/// A customer's contacts shown on the desktop.
 pub const DESK_CONTACTS: usize = 10;
 
-/// How long an agent's screen shows a mark that a supervisor has left on a recording, ms: a week.
+/// How long the desktop shows a supervisor's mark on a recording, ms: one week.
 pub const REVIEWS_SHOWN_MS: u64 = 604_800_000;
 
-/// How long the note on a call waits for further words before it is written again, so that typing does not
-/// fill the log of all nodes.
+/// Debounce interval of call notes, so that typing does not flood the replicated log.
 pub const NOTE_EVERY: Duration = Duration::from_secs(2);
 
-/// After this time it is an alarm that a node still has data of somebody who was erased, ms.
+/// An alarm is raised if a node still holds erased personal data after this long, ms.
 pub const WIPE_OVERDUE_MS: u64 = 24 * 3_600_000;
 
-/// Files for people that are written at the same time on a node. Each one reads all records of calls.
+/// Concurrent personal data exports per node. Each one scans all CDRs.
 pub const PERSON_FILES_MAX: usize = 2;
 
-/// Pages of tasks at which one request looks for those that are meant; the next request goes on.
+/// Task pages scanned per request; the next request continues from there.
 pub const TASK_PAGES: usize = 200;
 
-/// Cases that are looked at to count them; with more, the period has to be shorter.
+/// Maximum cases scanned for a count; with more, the period must be shortened.
 pub const CASES_COUNTED: usize = 100_000;
 
 /// Appointments examined for one page. The cursor continues after them.
 pub const APPOINTMENTS_READ: usize = 5_000;
 
-/// Tokens and non-agent users up to which a client administrator may add more, so that one client cannot exhaust
-/// the cluster's.
+/// Limit on the tokens and non-agent users that a client administrator may create, so that one client cannot exhaust
+/// the cluster's quota.
 pub const CLIENT_CREDENTIALS_MAX: usize = 50;

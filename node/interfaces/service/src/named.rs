@@ -8,7 +8,7 @@ use crate::error::ApiError;
 
 pub type JsonResult<T> = Result<Json<T>, ApiError>;
 
-/// The thing of this name in a list of its kind, where `key` says what each is called.
+/// Finds the item whose `key` equals `name`.
 pub fn find_by_name<T>(mut list: Vec<T>, kind: &str, name: &str, key: impl Fn(&T) -> &str) -> JsonResult<T> {
     match list.iter().position(|one| key(one) == name) {
         Some(place) => Ok(Json(list.swap_remove(place))),

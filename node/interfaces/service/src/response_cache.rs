@@ -1,7 +1,7 @@
-//! Answers that many screens want at the same time are made once for all of them.
+//! Computes a response once for all the clients that request it concurrently.
 //!
-//! Invariant: an answer was begun after the question, or the state has not changed since it was made. So
-//! somebody who has changed something finds that in the next answer.
+//! Invariant: a response was either started after the request arrived, or the state has not changed since it was
+//! computed. Clients therefore read their own writes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,10 +12,10 @@ use tokio::time::Instant;
 
 use crate::limits;
 
-/// Answers by what was asked. Those that were asked for last stay.
+/// An LRU cache of responses by request key.
 pub struct ResponseCache<K, V> {
     slots: Slots<K, Option<Made<V>>>,
-    /// The least time between two answers to the same question.
+    /// Minimum interval between two computations for the same key.
     rest: Duration,
 }
 
@@ -45,18 +45,18 @@ impl<K: PartialEq, V: Default> Slots<K, V> {
 struct Made<V> {
     value: V,
     begun: Instant,
-    /// The index of the state before it was made.
+    /// The state's log index before the computation.
     index: u64,
 }
 
 impl<K: PartialEq, V: Clone> ResponseCache<K, V> {
-    /// No answers yet. Two to the same question are begun at least `rest` apart.
+    /// An empty cache. Computations for the same key start at least `min_interval` apart.
     pub fn new(rest: Duration) -> Self {
         Self { slots: Slots::default(), rest }
     }
 
-    /// The answer to a question. `index` is that of the state now, and `make` makes the answer if there is
-    /// none that fits.
+    /// Returns the response for a key. `index` gives the state's current log index, and `compute` runs only if no
+    /// cached response is valid.
     pub async fn get<E>(
         &self,
         key: K,

@@ -1,15 +1,14 @@
-//! Reads a table from its end: the newest rows first.
+//! Scans a table in reverse, newest rows first.
 
 use strowger_model::ports::{Row, RowsRead, Table};
 
 use crate::limits;
 
-/// Positions read first when going backwards: some hundred entries of the log.
+/// Initial key range of a reverse scan: a few hundred log entries.
 const FIRST_SPAN: u64 = 1 << 24;
 
-/// Reads any table whose keys are ids. Rows can only be read forwards, so stretches are
-/// read beginning at the end: longer ones if few records are there, shorter ones if a page cannot
-/// hold them.
+/// Scans any table whose keys are ids. Storage only scans forwards, so key ranges are read starting from the end. The
+/// range widens where rows are sparse and narrows when it overflows a page.
 pub struct ReverseScan {
     table: Table,
     before: u64,
@@ -26,7 +25,7 @@ impl ReverseScan {
     pub fn next_page(&mut self, rows: &dyn RowsRead) -> Vec<Row> {
         while self.before > 0 {
             let from = self.before.saturating_sub(self.span);
-            // The row at `from` itself belongs to this stretch as well.
+            // The range includes `from` itself.
             let after = from.checked_sub(1).map(u64::to_be_bytes);
             let after = after.as_ref().map(<[u8; 8]>::as_slice);
             let mut page = rows.scan(self.table, &[], after, limits::PAGE_MAX);

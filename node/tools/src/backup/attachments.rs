@@ -12,7 +12,7 @@ use strowger_model::ids::AttachmentId;
 
 use crate::backup::Manifest;
 
-/// Its name. A backup without attachment files does not have it.
+/// The pack's file name. Absent from backups without attachments.
 pub(crate) const PACK: &str = "attachments";
 
 /// The attachments in a verified backup.

@@ -31,7 +31,7 @@ enum Target {
 pub(crate) struct Deletions(BTreeMap<Target, AuditRow>);
 
 impl Deletions {
-    /// Notes an audit entry if it is a successful deletion after the log entry `since`.
+    /// Records an audit entry if it is a successful deletion after the log entry `since`.
     pub(crate) fn visit_audit(&mut self, since: u64, key: &[u8], value: &[u8]) -> Option<()> {
         if u64::from_be_bytes(*key.first_chunk()?) <= mint(since, u16::MAX) {
             return None;
@@ -48,7 +48,7 @@ impl Deletions {
         Some(())
     }
 
-    /// Excludes mistaken deletions, by the ID of what they deleted, or `all`.
+    /// Excludes mistaken deletions, by target ID or `all`.
     pub(crate) fn skip(&mut self, ids: &[String]) -> Result<(), OperatorError> {
         let is_known = |id: &str| id == "all" || self.0.values().any(|row| row.on == id);
         if let Some(id) = ids.iter().find(|id| !is_known(id)) {

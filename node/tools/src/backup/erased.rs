@@ -1,6 +1,6 @@
-//! People who were erased after the restored state: they are in it, and a restore must not bring them back.
+//! Reapplies erasures made after the restored state, which still contains the erased data subjects.
 //!
-//! A later state has their marks. These identify them in the restored rows, and the new cluster erases them again.
+//! The tombstones in a later state identify the subjects in the restored rows, and the new cluster erases them again.
 //! It raises its feature level first, so the requests do not depend on the level of the backup.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,18 +33,18 @@ use strowger_platform::secrets::{SealKey, Vault};
 
 use crate::backup::later::{CarryOver, LaterState};
 
-/// The tenant and the name of a secret with this key.
+/// Splits the row key of a secret into tenant and name.
 pub(crate) fn parse_secret_key(key: &[u8]) -> Option<(TenantId, Extension)> {
     let (tenant, name) = std::str::from_utf8(key).ok()?.split_once('\0')?;
     Some((TenantId::from(tenant), Extension::from(name)))
 }
 
-/// Names an erasure for the operator.
+/// Describes an erasure for the operator.
 pub(crate) fn describe(row: &ErasureRow) -> String {
     format!("erasure {} of {} by {}", row.id, row.asked_at, printable(&row.by))
 }
 
-/// How the restored rows identify a person.
+/// The identifier of a data subject in the restored rows.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Subject {
     Customer(CustomerId),
@@ -54,11 +54,11 @@ enum Subject {
     Unlinked(String, Option<ClientName>),
 }
 
-/// Searches the restored rows for erased people.
+/// Searches the restored rows for erased data subjects.
 pub(crate) struct Search<'a> {
     later: &'a LaterState,
     keys: BTreeMap<TenantId, TombstoneKey>,
-    /// The last erasure with each mark, by the client that it was confined to.
+    /// The latest erasure for each tombstone, by client scope.
     erasures: BTreeMap<Tombstone, BTreeMap<Option<ClientName>, ErasureId>>,
     sites: BTreeMap<TenantId, Arc<Site>>,
     found: BTreeMap<ErasureId, BTreeSet<Subject>>,
@@ -66,7 +66,7 @@ pub(crate) struct Search<'a> {
     owned: BTreeMap<ErasureId, BTreeSet<Subject>>,
     /// The addresses of each erased customer that the erasure covered in part, or not at all.
     shared: BTreeMap<(ErasureId, Subject), SharedAddresses>,
-    /// Such customers who still exist in the later state, and so are somebody else.
+    /// Address owners that still exist in the later state, and so are not the erased subject.
     conflicts: BTreeMap<ErasureId, CustomerId>,
     /// Erasures in the restored rows that count towards the limit.
     pending: usize,
@@ -126,7 +126,7 @@ impl<'a> Search<'a> {
                 let row = decode_row::<Case>(value).filter(|row| row.content.customer.is_none())?;
                 self.addresses(&row.tenant, row.content.client.as_ref(), &[&row.content.number?.to_string()]);
             }
-            // Undoing an import could bring back a version that it overwrote.
+            // Undoing an import could restore a version that it overwrote.
             Table::History => {
                 let VersionContent::Customer(profile) = decode_row::<Version>(value)?.content else {
                     return None;
@@ -171,7 +171,7 @@ impl<'a> Search<'a> {
         let mut erasure = self.erasures_of(&row.tenant, &customer).into_iter().max_by_key(|one| one.id);
         for number in row.profile.numbers.iter().copied().map(Subject::Number) {
             for one in self.erasures_of(&row.tenant, &number) {
-                // A number is erased again despite a holder of another erasure or client.
+                // The number is still erased if its owner belongs to another erasure or client.
                 let is_unrelated = erasure.map_or(!row.is_visible_to(one.client.as_ref()), |own| own.id != one.id);
                 if is_unrelated {
                     continue;
@@ -195,7 +195,8 @@ impl<'a> Search<'a> {
         self.found.entry(erasure.id).or_default().insert(customer);
     }
 
-    /// Reads an erasure's scope from its marks. Those who shared an address then may be missing from the restored rows.
+    /// Derives an erasure's scope from its tombstones. Customers who shared an address at that time may be missing from
+    /// the restored rows.
     fn shared_in(&self, erasure: &ErasureRow, row: &Customer) -> SharedAddresses {
         let covers =
             |subject: Subject| self.mark(&row.tenant, &subject).is_some_and(|mark| erasure.marks.contains(&mark));
@@ -251,7 +252,7 @@ impl<'a> Search<'a> {
         })
     }
 
-    /// Adds the commands and rows that repeat the erasures, and returns how many need no operator.
+    /// Adds the commands and rows that reapply the erasures. Returns how many need no manual action.
     pub(crate) fn finish(mut self, vault: &Vault, carried: &mut CarryOver) -> usize {
         for (tenant, key) in &self.keys {
             carried.rows.push((
@@ -274,7 +275,8 @@ impl<'a> Search<'a> {
                 None => None,
             };
             if subjects.is_empty() && obstacle.is_none() {
-                // The e-mail connector needs the marks to skip this sender. The new cluster would mint the old id again.
+                // The e-mail connector needs the tombstones to skip this sender. The row gets a new id, because the new
+                // cluster would mint the old one again.
                 let id = ErasureId(ErasureId::from_parts(self.later.since, u32::MAX).0 - number);
                 let mut row = ErasureRow {
                     id,
@@ -317,7 +319,7 @@ impl<'a> Search<'a> {
 }
 
 impl Subject {
-    /// For a number (E.164) or an e-mail address.
+    /// Accepts an E.164 number or an e-mail address.
     fn at(address: &str) -> Self {
         address.parse().map_or_else(|_| Self::Email(address.to_owned()), Self::Number)
     }

@@ -15,7 +15,7 @@ use crate::backup::{FORMAT, Manifest};
 /// The state in an exported file.
 pub(crate) struct ExportedState {
     pub(crate) meta: MetaRow,
-    /// The audio files of its site.
+    /// The audio files that its site references.
     pub(crate) blobs: BTreeSet<BlobId>,
     rows: u64,
 }

@@ -1,6 +1,7 @@
-//! The erasures, deletions, do-not-call entries and campaign contacts from after the restored state, and must survive the restore.
+//! Erasures, deletions, do-not-call entries and campaign contacts that postdate the restored state and must survive the
+//! restore.
 //!
-//! They are read from the rows of a later state, so it does not matter which command, keyword or IVR made them.
+//! They are read from the rows of a later state, so it does not matter which command, keyword or IVR created them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -26,7 +27,7 @@ use crate::backup::Manifest;
 use crate::backup::deleted::Deletions;
 use crate::backup::erased::{Search, parse_secret_key};
 
-/// What a later state of the same cluster holds.
+/// Data read from a later state of the same cluster.
 #[derive(Default)]
 pub(crate) struct LaterState {
     /// The last log entry of the restored state.
@@ -35,16 +36,16 @@ pub(crate) struct LaterState {
     pub(crate) known: Option<(u64, String)>,
     pub(crate) erasures: BTreeMap<ErasureId, ErasureRow>,
     pub(crate) deletions: Deletions,
-    /// The sealed keys of their marks.
+    /// The encrypted tombstone key of each tenant.
     pub(crate) keys: BTreeMap<TenantId, Vec<u8>>,
     /// A [`digest`] of each customer's key.
     customers: Vec<[u8; 8]>,
     dnc: BTreeMap<Vec<u8>, Vec<u8>>,
-    /// The contacts of each older task that is finished or being dialled.
+    /// The contact count of each pre-existing task that is finished or being dialled.
     contacted: BTreeMap<TaskId, usize>,
 }
 
-/// What a restore adds to the restored state.
+/// The rows and commands that a restore adds to the restored state.
 #[derive(Default)]
 pub(crate) struct CarryOver {
     pub(crate) rows: Vec<(Table, Row)>,
@@ -66,7 +67,8 @@ impl LaterState {
         Self { since, ..Self::default() }
     }
 
-    /// Reads the newest intact backup beside `from`. Newer ones may be corrupt, which is why this one is restored.
+    /// Reads the newest intact sibling backup of `from`. Newer ones may be corrupt, which may be why this one is being
+    /// restored.
     pub(crate) fn from_sibling_backup(from: &Path, restored: &Manifest) -> Self {
         let siblings = std::fs::read_dir(from.join("..")).into_iter().flatten().flatten();
         let mut newer: Vec<(u64, PathBuf)> = Vec::new();
@@ -116,7 +118,7 @@ impl LaterState {
         Ok(())
     }
 
-    /// The one that knows more.
+    /// Returns the more recent of the two.
     pub(crate) fn or_newer(self, other: Self) -> Self {
         if other.known > self.known { other } else { self }
     }
@@ -180,7 +182,7 @@ impl LaterState {
                     Table::Task => {
                         if let Some(task) = decode_row::<Task>(value).filter(|task| task.state.is_open()) {
                             dialled.insert(task.number);
-                            // A task that was merely dropped since comes back, as that may be the mistake to undo.
+                            // A task that was only dropped since is restored, as the drop may be the mistake to undo.
                             let is_repeat = |later: &usize| task.call().is_some() || *later > contacts(&task);
                             if self.contacted.get(&task.id).is_some_and(is_repeat) {
                                 closed += 1;

@@ -1,26 +1,26 @@
-//! The limits of this crate, each with its reason, beside those that the daemon shares.
+//! This crate's limits and their rationale, plus those shared with the daemon.
 
 use std::time::Duration;
 
 pub use strowger_platform::limits::*;
 
-/// Bytes of one frame of a backup; a longer one is refused. Rows are sent in pieces of about 1
-/// MiB, but a single row may be larger: a site with its secrets.
+/// Maximum size of a backup frame. Rows are sent in chunks of about 1 MiB, but a single row, such as a site with its
+/// secrets, may be larger.
 pub const BACKUP_FRAME_BYTES_MAX: usize = 64 << 20;
 
 /// The recovery point objective of continuous backup, in ms.
 pub const RPO_MS: u64 = 60_000;
 
-/// Bytes at which the log and long recordings are split into objects, each of which is held in memory.
+/// The size at which the log and long recordings are split into objects, each of which is held in memory.
 pub const PART_BYTES: usize = 8 << 20;
 
-/// Bytes of an archived object; a larger one is not read. A single row or audio file may exceed [`PART_BYTES`].
+/// Maximum size of an archived object to read. A single row or audio file may exceed [`PART_BYTES`].
 pub const OBJECT_BYTES_MAX: u64 = 1 << 30;
 
 /// Running time between base backups, in ms. It bounds the log that a restore replays.
 pub const BASE_INTERVAL_MS: u64 = 86_400_000;
 
-/// The same while commands are being quarantined. A build with the fix cannot replay past them.
+/// The base backup interval while commands are being quarantined. A build with the fix cannot replay past them.
 pub const BASE_AFTER_PANIC_MS: u64 = 3_600_000;
 
 /// Upload intervals between two audits of the archive. Listing a week of segments takes about as many requests.

@@ -1,4 +1,4 @@
-//! The contents of a backup, in its file `manifest.json`.
+//! The backup manifest, stored as `manifest.json`.
 
 use std::fs::File;
 use std::io::{Read, Write};
@@ -9,17 +9,17 @@ use strowger_cluster::copy::{CopyPosition, RowsFile};
 use strowger_model::ports::FEATURE_LEVEL;
 use strowger_platform::fault::{OperatorError, code};
 
-/// Version of the backup format that this program writes. It reads no newer one.
+/// The backup format version that this build writes, and the newest that it reads.
 pub const FORMAT: u32 = 1;
 
 const NAME: &str = "manifest.json";
 
-/// Bytes of a manifest; larger ones are refused unread.
+/// Maximum manifest size in bytes.
 const BYTES_MAX: u64 = 16 << 20;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FileHash {
-    /// Path under the folder.
+    /// Relative to the backup directory.
     pub path: String,
     pub bytes: u64,
     /// BLAKE3 of its content, hexadecimal.
@@ -30,7 +30,7 @@ pub struct FileHash {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
     pub format: u32,
-    /// Id of the cluster.
+    /// The cluster id.
     pub cluster: String,
     pub name: String,
     /// The node that the backup was taken from.
@@ -40,7 +40,7 @@ pub struct Manifest {
     /// Hash of the state as of that entry.
     pub state_hash: String,
     pub feature_level: u32,
-    /// Program version of the node.
+    /// The node's software version.
     pub version: String,
     /// When the backup was started, RFC 3339.
     pub taken_at: String,
@@ -48,7 +48,7 @@ pub struct Manifest {
     pub files: Vec<FileHash>,
 }
 
-/// The file: the manifest and its own hash.
+/// The on-disk form: the manifest and its checksum.
 #[derive(Serialize, Deserialize)]
 struct Sealed {
     manifest: Manifest,
@@ -56,7 +56,7 @@ struct Sealed {
     blake3: String,
 }
 
-/// Only the part that shows whether a manifest has a newer format.
+/// Parses only the format version, so that a newer manifest is detected before full decoding.
 #[derive(Deserialize)]
 struct AnyForm {
     manifest: OnlyFormat,
@@ -83,7 +83,7 @@ fn newer(path: &Path, what: String) -> OperatorError {
 }
 
 impl Manifest {
-    /// Writes the manifest into the folder of its backup, synced.
+    /// Writes the manifest into the backup directory and syncs it.
     pub fn write(&self, folder: &Path) -> std::io::Result<()> {
         let sealed = Sealed { blake3: hash_of(self), manifest: self.clone() };
         let mut file = File::create_new(folder.join(NAME))?;
@@ -93,11 +93,10 @@ impl Manifest {
         file.sync_all()
     }
 
-    /// Reads and checks the manifest of the backup in `folder`, and then every file.
+    /// Reads and verifies the manifest of the backup in `dir`, and then every file.
     ///
     /// # Errors
-    /// [`code::BACKUP_FORMAT`] for one of a newer version, [`code::BACKUP_DAMAGED`] with the
-    /// file that is missing or damaged.
+    /// [`code::BACKUP_FORMAT`] for a newer format, or [`code::BACKUP_DAMAGED`] naming the missing or corrupt file.
     pub fn verify(folder: &Path) -> Result<Self, OperatorError> {
         let manifest = Self::read(folder)?;
         manifest.verify_files(folder)?;
@@ -112,7 +111,7 @@ impl Manifest {
     pub fn read(folder: &Path) -> Result<Self, OperatorError> {
         let manifest = Self::read_any_level(folder)?;
         if RowsFile::is_postcard(&folder.join("rows")) {
-            // Damage can look like the older format.
+            // Corruption can be mistaken for the older format.
             manifest.verify_files(folder)?;
             let what = "this backup is in the older postcard format";
             let next = "convert it with `strowgerd migrate --from BACKUP --to NEW_DIR --key FILE`";
@@ -145,7 +144,7 @@ impl Manifest {
         Ok(manifest)
     }
 
-    /// The files under `messages/`: the sound of messages and greetings in mailboxes.
+    /// The files under `messages/`: voicemail and greeting audio.
     pub fn voicemails(&self) -> impl Iterator<Item = &FileHash> {
         let files = self.files.iter();
         files.filter(|file| file.path.starts_with("messages/"))
@@ -165,7 +164,7 @@ impl FileHash {
         Ok(Self { path: path.to_owned(), bytes: hasher.count(), blake3: hasher.finalize().to_hex().to_string() })
     }
 
-    /// Compares the file under `folder` with its length and hash.
+    /// Verifies the length and hash of the file under `dir`.
     fn verify(&self, folder: &Path) -> Result<(), OperatorError> {
         let mut parts = Path::new(&self.path).components();
         let path = folder.join(&self.path);

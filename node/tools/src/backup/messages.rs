@@ -1,8 +1,8 @@
-//! The sound of messages and greetings in mailboxes, as a backup has it: small, and often the only copy of what somebody
-//! wanted. Call recordings are included on request, in the same form.
+//! Voicemail and greeting audio in a backup. It is small, and often the only record of a caller's request. Call
+//! recordings are included on request, in the same format.
 //!
-//! It stays sealed with the key in its row. The file of a message is like that of a node: a passage begins at each
-//! multiple of [`chunk::BYTES`].
+//! The audio stays encrypted with the key in its row. Files have the same layout as on a node: a chunk starts at each
+//! multiple of [`chunk::MAX_BYTES`].
 
 use std::collections::BTreeMap;
 use std::io;
@@ -14,10 +14,10 @@ use strowger_model::ids::RecordingId;
 
 use super::manifest::Manifest;
 
-/// Samples of the sound of each message and greeting that was put on the disk.
+/// The number of samples restored for each message and greeting.
 pub(super) type SampleCounts = BTreeMap<RecordingId, u64>;
 
-/// Puts the sound of all messages in a backup into the data folder of a node.
+/// Restores all voicemail audio in a backup to a node's data directory.
 pub(super) fn restore(manifest: &Manifest, from: &Path, data: &Path) -> io::Result<SampleCounts> {
     let store = Store::new(data);
     let mut restored = SampleCounts::new();

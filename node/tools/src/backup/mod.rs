@@ -1,15 +1,14 @@
-//! Backups: taken from a running cluster or a stopped node, verified, and made into a new cluster. For point-in-time
-//! recovery, see [`continuous`].
+//! Backups: taken from a running cluster or a stopped node, verified, and restored into a new cluster. For
+//! point-in-time recovery, see [`continuous`].
 //!
-//! A backup is a folder: `rows` with every replicated row as of one entry, `blobs/` with the
-//! sound files of the site, `messages/` with voicemail, the file `attachments`, and `manifest.json`, which is
-//! written last. Recordings of calls are left out. The manifest has the hash of every file,
-//! and a hash of its own content. The folder contains no key and no identity: secrets in it stay
-//! sealed. On request, the key that opens them is written to a separate file, to be stored elsewhere.
+//! A backup is a directory: `rows` with every replicated row as of one log entry, `blobs/` with the site's audio files,
+//! `messages/` with voicemail, the file `attachments`, and `manifest.json`, which is written last. Call recordings are
+//! excluded. The manifest has the hash of every file, and a hash of its own content. The directory contains no key and
+//! no node identity, so its secrets stay encrypted. On request, the decryption key is written to a separate file, to be
+//! stored elsewhere.
 //!
-//! Invariants: a folder under the requested name is complete, because it is renamed last. A
-//! folder becomes a node's data only after every hash was compared. Later erasures, deletions and do-not-call
-//! entries are kept.
+//! Invariants: a directory with the requested name is complete, because it is renamed last. A backup becomes a node's
+//! data only after every hash has been verified. Later erasures, deletions and do-not-call entries are preserved.
 
 pub mod archiver;
 mod attachments;

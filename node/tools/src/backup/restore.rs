@@ -1,4 +1,4 @@
-//! `strowgerd restore`: makes the first node of a new cluster from a backup.
+//! `strowgerd restore`: creates the first node of a new cluster from a backup.
 
 mod archive;
 mod missing;
@@ -73,11 +73,11 @@ pub struct RestoreOptions {
     check: bool,
 }
 
-/// Verifies a backup and makes a new cluster with one node from it.
+/// Verifies a backup and creates a new single-node cluster from it.
 ///
 /// # Errors
-/// Each reason has its own code. The data folder gets an identity in the last step, so that no
-/// node can run on the remains of a failed restore.
+/// Each cause has its own code. The identity is written to the data directory last, so that a node cannot start from a
+/// failed restore.
 pub fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
     let needs_archive = options.list || options.until.is_some() || options.until_entry.or(options.timeline).is_some();
     let is_plain = |from: &&Path| from.join("rows").exists() || !(needs_archive || continuous::is_archive(from));
@@ -113,7 +113,7 @@ pub fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
     let later = select_later(options, &manifest, later)?;
     restore_blobs(&manifest, from, &config.data).map_err(failed)?;
     attachments::restore(&manifest, from, &config.data).map_err(failed)?;
-    // Without the old key, nobody could play the audio.
+    // The audio cannot be decrypted without the old key.
     let samples = match old_key {
         Some(_) => messages::restore(&manifest, from, &config.data).map_err(failed)?,
         None => SampleCounts::new(),
@@ -124,7 +124,7 @@ pub fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
 /// A verified state, whose audio is in the data directory.
 struct Restored {
     manifest: Manifest,
-    /// The file with its rows.
+    /// Path of the rows file.
     rows: PathBuf,
     bytes: u64,
     samples: SampleCounts,
@@ -158,7 +158,7 @@ fn select_later(
     Ok(later)
 }
 
-/// Founds the new cluster. Every restore ends here.
+/// Bootstraps the new cluster. The last step of every restore.
 fn found(config: &NodeConfig, restored: Restored) -> Result<(), OperatorError> {
     let (manifest, old_key, bytes) = (&restored.manifest, &restored.old_key, restored.bytes);
     let failed = |error: &dyn std::fmt::Display| failed(error).at(config.data.display().to_string());
@@ -209,7 +209,7 @@ fn found(config: &NodeConfig, restored: Restored) -> Result<(), OperatorError> {
     owner.map_or(Ok(()), |owner| owner.chown_files(config))
 }
 
-/// The result of `--check`.
+/// Prints the result of `--check`.
 fn print_check(manifest: &Manifest, bytes: u64, later: &LaterState, losses: &[String]) {
     let verdict = if losses.is_empty() { "whole" } else { "incomplete" };
     println!(
@@ -247,7 +247,7 @@ fn wrong_key(file: &Path, what: impl ToString) -> OperatorError {
     OperatorError::new(code::BACKUP_KEY, what.to_string(), next).at(file.display().to_string())
 }
 
-/// A backup key and its text.
+/// Returns the backup key and its text form.
 fn read_key_file(file: &Path) -> Result<(SealKey, String), OperatorError> {
     let text = std::fs::read_to_string(file).map_err(|error| wrong_key(file, error))?;
     let text = text.trim_start_matches('\u{feff}').trim();
@@ -255,7 +255,7 @@ fn read_key_file(file: &Path) -> Result<(SealKey, String), OperatorError> {
     Ok((key, text.to_owned()))
 }
 
-/// The key of the backup's cluster; `None` if the operator has said that there is none.
+/// The key of the backup's cluster; `None` with `--without-key`, or `--check` without a key.
 fn read_key(options: &RestoreOptions, rows: &Path) -> Result<Option<SealKey>, OperatorError> {
     match &options.key {
         Some(file) => {
@@ -274,7 +274,7 @@ fn read_key(options: &RestoreOptions, rows: &Path) -> Result<Option<SealKey>, Op
     }
 }
 
-/// True if the key opens something in these rows, or if nothing in them is sealed.
+/// True if the key decrypts any of these rows, or if none of them is encrypted.
 fn fits(key: &SealKey, rows: &Path) -> std::io::Result<bool> {
     let mut is_sealed = false;
     let opens = RowsFile::any(rows, |table, name, value| match table {
@@ -283,7 +283,7 @@ fn fits(key: &SealKey, rows: &Path) -> std::io::Result<bool> {
             key.opens_secret(name, value)
         }
         Table::Recording => {
-            // Those of an exchange that was restored without its key cannot be opened by any.
+            // Recordings from a cluster restored without its key have no key, so no backup key decrypts them.
             let row = decode_row::<RecordingRow>(value).filter(|row| !row.key.is_empty());
             is_sealed |= row.is_some();
             row.is_some_and(|row| key.opens_recording(row.id, &row.key))
@@ -293,8 +293,8 @@ fn fits(key: &SealKey, rows: &Path) -> std::io::Result<bool> {
     Ok(opens || !is_sealed)
 }
 
-/// Creates the target folder. Refuses one that is not empty, unless it belongs to a node that has
-/// never run: `strowgerd init` makes one together with the node file.
+/// Creates the data directory. Rejects a non-empty one unless its node has never run, since `strowgerd init` creates
+/// one along with the node file.
 fn prepare(data: &Path) -> Result<(), OperatorError> {
     let folder = data.display().to_string();
     let refused = |what: &str| {
@@ -315,7 +315,7 @@ fn prepare(data: &Path) -> Result<(), OperatorError> {
     removed.map_err(|error| refused(&error.to_string()))
 }
 
-/// The files in a folder, without the one that some file systems have at their root.
+/// Lists a directory, excluding `lost+found`.
 pub(crate) fn contents(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
     let files = std::fs::read_dir(folder)?.map(|file| Ok(file?.path()));
     let mut files = files.collect::<std::io::Result<Vec<PathBuf>>>()?;
@@ -323,8 +323,7 @@ pub(crate) fn contents(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// True if `files` are all that `strowgerd init` makes in the folder `data`. A node that has run
-/// has a store as well.
+/// True if `files` are only those that `strowgerd init` creates in `data`. A node that has run also has a store.
 fn has_never_run(data: &Path, files: &[PathBuf]) -> bool {
     let made = [data.join("identity"), bootstrap::token_file(data), bootstrap::ca_file(data)];
     files.iter().all(|file| made.contains(file))
@@ -332,7 +331,7 @@ fn has_never_run(data: &Path, files: &[PathBuf]) -> bool {
         && Identity::load(data).is_ok_and(|identity| identity.founder)
 }
 
-/// Copies the sound files; the store checks each against its name when it is read.
+/// Copies the audio files. The store verifies each against its content hash on read.
 fn restore_blobs(manifest: &Manifest, from: &Path, data: &Path) -> std::io::Result<()> {
     let store = BlobStore::new(data.join("blobs"));
     for file in manifest.blobs() {
@@ -341,7 +340,7 @@ fn restore_blobs(manifest: &Manifest, from: &Path, data: &Path) -> std::io::Resu
     Ok(())
 }
 
-/// A secret of the old cluster, sealed for the new one.
+/// Re-encrypts a secret of the old cluster for the new one.
 fn reseal(vault: &Vault, old: &SealKey, key: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
     let (tenant, name) = erased::parse_secret_key(key)?;
     vault.reseal(old, &tenant, &name, sealed)

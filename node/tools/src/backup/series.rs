@@ -1,6 +1,6 @@
-//! A folder of backups, of which the newest are kept.
+//! Backup rotation: keeps the newest backups in a directory.
 //!
-//! Each has a folder of its own, named by its time in UTC. Anything with another name is left alone.
+//! Each backup is a subdirectory named by its UTC timestamp. Other entries are ignored.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -11,23 +11,23 @@ use jiff::tz::TimeZone;
 use strowger_model::cluster::host::RetainedBackup;
 use strowger_model::time::TimeMs;
 
-/// The form of the names; 0 stands for any digit. So they sort by time.
+/// The pattern of backup names, where 0 stands for any digit. Names sort chronologically.
 const FORM: &[u8] = b"0000-00-00T000000Z";
-/// The same, as it is written and read.
+/// The `strftime` format of backup names.
 const NAME: &str = "%Y-%m-%dT%H%M%SZ";
 
 pub fn backup_path(folder: &Path, now: Timestamp) -> PathBuf {
     folder.join(now.strftime(NAME).to_string())
 }
 
-/// When the backup with this name was taken; `None` if it is no name of one.
+/// Parses the timestamp in a backup name; `None` for any other name.
 fn time_of(name: &str) -> Option<TimeMs> {
     let at = DateTime::strptime(NAME, name).ok()?;
     let at = at.to_zoned(TimeZone::UTC).ok()?.timestamp();
     Some(TimeMs(at.as_millisecond().try_into().ok()?))
 }
 
-/// The backups in a folder that keeps `keep` of them, oldest first.
+/// Lists the backups in a directory that retains `keep` of them, oldest first.
 pub fn list_retained(folder: &Path, keep: u16) -> Vec<RetainedBackup> {
     let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
     let mut kept: Vec<RetainedBackup> = entries
@@ -43,7 +43,7 @@ pub fn list_retained(folder: &Path, keep: u16) -> Vec<RetainedBackup> {
     kept
 }
 
-/// Removes all but the newest `keep` backups, and what was left by those that were broken off.
+/// Removes all but the newest `keep` backups, and the leftovers of interrupted ones.
 pub fn prune(folder: &Path, keep: usize, newest: &Path) -> io::Result<()> {
     let mut whole = Vec::new();
     for entry in std::fs::read_dir(folder)? {
@@ -56,7 +56,7 @@ pub fn prune(folder: &Path, keep: usize, newest: &Path) -> io::Result<()> {
             std::fs::remove_dir_all(&path)?;
         }
     }
-    // A name after the newest one means that the clock has gone back since.
+    // A name that sorts after `newest` means that the clock has stepped back, so it counts as older.
     whole.sort_by_cached_key(|path| (path.as_path() <= newest, path.clone()));
     let old = whole.len().saturating_sub(keep);
     whole.iter().take(old).try_for_each(std::fs::remove_dir_all)

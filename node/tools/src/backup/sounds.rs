@@ -1,4 +1,4 @@
-//! The rows of messages and recordings in an exchange that is restored: which of them can still be heard.
+//! Rewrites voicemail and recording rows during a restore, to reflect which audio is still playable.
 
 use std::path::Path;
 
@@ -10,14 +10,14 @@ use strowger_platform::secrets::{SealKey, Vault};
 
 use super::messages::SampleCounts;
 
-/// The audio that a backup has, and the audio that it lacks.
+/// Tracks which audio was restored and which is missing.
 pub(super) struct RestoredAudio {
-    /// The node that has the messages now.
+    /// The node that holds the restored audio.
     node: NodeId,
     messages: SampleCounts,
-    /// Recordings of calls that had sound.
+    /// Call recordings whose audio is missing.
     recordings: u64,
-    /// Messages without sound.
+    /// Voicemail messages whose audio is missing.
     silent: u64,
 }
 
@@ -27,8 +27,8 @@ impl RestoredAudio {
         Self { node, messages, recordings: 0, silent: 0 }
     }
 
-    /// The row of a recording as the new cluster has it: its key is sealed anew, and its only copy is the restored one.
-    /// Without the old cluster's key nobody can hear it any more.
+    /// Rewrites a recording row for the new cluster: its key is re-encrypted, and its only replica is the restored one.
+    /// Without the old cluster's key, the audio cannot be played.
     pub(super) fn rewrite_recording(&mut self, vault: &Vault, old: Option<&SealKey>, value: Vec<u8>) -> Vec<u8> {
         let Some(row) = decode_row::<RecordingRow>(&value) else {
             return value;
@@ -41,13 +41,13 @@ impl RestoredAudio {
         encode_row(&RecordingRow {
             key: key.unwrap_or_default(),
             copies: samples.map(|_| self.node).into_iter().collect(),
-            // Without copies this says that there was sound, and that it is lost.
+            // A non-zero count without replicas marks the audio as lost.
             samples: samples.unwrap_or(row.samples),
             ..row
         })
     }
 
-    /// The row of a message, which says whether its sound is lost.
+    /// Rewrites a voicemail row, flagging it if its audio is lost.
     pub(super) fn rewrite_voicemail(&mut self, value: Vec<u8>) -> Vec<u8> {
         let Some(row) = decode_row::<VoicemailRow>(&value) else {
             return value;
@@ -59,7 +59,7 @@ impl RestoredAudio {
         encode_row(&VoicemailRow { is_lost, ..row })
     }
 
-    /// Says which sounds are not there.
+    /// Reports missing audio on standard error.
     pub(super) fn report_missing(&self, data: &Path) {
         if self.recordings > 0 {
             eprintln!(
@@ -85,7 +85,7 @@ mod tests {
 
     use super::*;
 
-    /// The sounds of a backup with the message 8, restored to the node 3.
+    /// A backup with the audio of message 8, restored to node 3.
     fn sounds() -> RestoredAudio {
         RestoredAudio {
             node: NodeId(3),

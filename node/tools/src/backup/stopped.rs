@@ -19,7 +19,7 @@ use strowger_service::operations::backup_stream::{ReferencedAudio, attachment_he
 use crate::backup::take::{BackupFiles, OmittedFiles, WriteTarget};
 use crate::backup::{FileHash, Manifest, attachments, export};
 
-/// Writes the backup into `folder`, except for the manifest.
+/// Writes the backup into `dir`, except for the manifest.
 pub(crate) fn write(
     node: &RawStore,
     (data, identity): (&Path, &Identity),

@@ -51,12 +51,12 @@ pub struct BackupOptions {
     recordings: bool,
 }
 
-/// Takes a backup. The folder gets its name after everything in it is on
-/// disk. In a folder of backups, old ones are removed only then.
+/// Takes a backup. The directory gets its final name only after its contents are synced, and old backups are rotated
+/// out only then.
 ///
 /// # Errors
-/// [`code::BACKUP_FAILED`], or the node's own error. No folder is left under the name, unless the backup only lacks
-/// attachments.
+/// [`code::BACKUP_FAILED`], or the node's own error. No directory is left under the final name, unless the backup only
+/// lacks attachments.
 pub fn backup(options: &BackupOptions) -> Result<(), OperatorError> {
     runtime::run(take_and_prune(options))
 }
@@ -99,7 +99,7 @@ async fn take_and_prune(options: &BackupOptions) -> Result<(), OperatorError> {
     };
     let place = series::backup_path(&options.to, jiff::Timestamp::now());
     let taken = take(Source::Running(&config), options, &place).await;
-    // These are taken by a timer. Somebody who takes one by hand sees the error.
+    // Only scheduled runs record a failure. In an interactive run, the operator sees the error.
     let by_timer = !std::io::stderr().is_terminal();
     if let Some(fault) = taken.as_ref().err().filter(|_| by_timer) {
         backup_status::record_attempt(&config.data, Err(fault));
@@ -166,7 +166,8 @@ async fn take(source: Source<'_>, options: &BackupOptions, to: &Path) -> Result<
         }
         Ok((manifest, left_out))
     };
-    // After a failure the files are useless, and nobody would take the temporary name for a backup.
+    // After a failure the partial files are useless. Cleanup is best effort, since the temporary name cannot be
+    // mistaken for a backup.
     let discard = |_: &OperatorError| drop(std::fs::remove_dir_all(&draft));
     let (manifest, left_out) = written.await.inspect_err(discard)?;
     let bytes: u64 = manifest.files.iter().map(|file| file.bytes).sum();
@@ -188,11 +189,11 @@ async fn take(source: Source<'_>, options: &BackupOptions, to: &Path) -> Result<
 pub(crate) struct OmittedFiles {
     /// Attachments that no reachable node has.
     pub(crate) attachments: u64,
-    /// Recordings of calls.
+    /// Call recordings.
     pub(crate) recordings: u64,
-    /// Messages in mailboxes that no machine has, or none that answers.
+    /// Voicemail or recordings whose audio is not complete on any reachable node.
     pub(crate) silent: u64,
-    /// Messages for which the disk of the backup has no room.
+    /// Voicemail messages skipped for lack of space on the backup disk.
     pub(crate) roomless: u64,
 }
 
@@ -230,7 +231,7 @@ impl OmittedFiles {
     }
 }
 
-/// Writes the key so that only the file's owner can read it. Overwrites no file.
+/// Writes the key to a new file that only its owner can read.
 fn write_key(path: &Path, key: &str) -> std::io::Result<()> {
     let mut options = std::fs::OpenOptions::new();
     let mut file = options.write(true).create_new(true).mode(0o600).open(path)?;
@@ -283,7 +284,7 @@ fn pipe(body: ureq::Body) -> std::io::Result<pipe::Receiver> {
     Ok(receiver)
 }
 
-/// Requests the backup and writes it into `folder`, except for the manifest.
+/// Requests the backup and writes it into `dir`, except for the manifest.
 async fn receive(
     config: &NodeConfig,
     identity: &Identity,
@@ -300,7 +301,7 @@ async fn receive(
     })
 }
 
-/// The folders in a backup: the sound files of the site, and the messages in mailboxes.
+/// The subdirectories of a backup: the site's audio files, and voicemail.
 const PARTS: [&str; 2] = ["blobs", "messages"];
 
 pub(crate) struct HashingWriter {
@@ -331,17 +332,17 @@ impl HashingWriter {
 }
 
 pub(crate) enum WriteTarget {
-    /// None are expected.
+    /// No file data is expected.
     Nothing,
-    /// A file that has been begun.
+    /// An open file.
     File(Box<HashingWriter>),
-    /// A message, whose file begins with its sound: one without gets none.
+    /// A message whose file is created on its first chunk, so that one without audio gets no file.
     Message(RecordingId),
-    /// A message for which there is no room.
+    /// A message skipped for lack of disk space.
     Roomless,
 }
 
-/// The files of a backup behind its rows, as they come.
+/// Writes the files that follow the rows in a backup stream.
 pub(crate) struct BackupFiles<'f> {
     folder: &'f Path,
     pub(crate) whole: Vec<FileHash>,
@@ -355,7 +356,7 @@ impl<'f> BackupFiles<'f> {
         Ok(Self { folder, whole: Vec::new(), next: WriteTarget::Nothing, roomless: 0 })
     }
 
-    /// Makes the names of the files durable.
+    /// Syncs the subdirectories, so that their entries are durable.
     pub(crate) fn sync(&self) -> std::io::Result<()> {
         PARTS.iter().try_for_each(|part| File::open(self.folder.join(part))?.sync_all())
     }
@@ -366,7 +367,7 @@ impl<'f> BackupFiles<'f> {
         Ok(())
     }
 
-    /// The present file is whole, if there is one.
+    /// Finishes the current file, if any.
     pub(crate) fn end(&mut self) -> std::io::Result<()> {
         if let WriteTarget::File(file) = std::mem::replace(&mut self.next, WriteTarget::Nothing) {
             self.whole.push(file.finish()?);
@@ -394,8 +395,8 @@ impl<'f> BackupFiles<'f> {
     }
 }
 
-/// True if messages leave the disk as much room as a node wants that has its data there. Callers may have spoken
-/// gigabytes, and without room a node takes no more calls.
+/// True if the disk has as much free space as a node requires. Voicemail can total gigabytes, and a node that shares a
+/// full disk stops accepting calls.
 fn has_room(folder: &Path) -> bool {
     DiskSpace::measure(folder).is_ok_and(|room| room.classify(DiskStatus::Fine) == DiskStatus::Fine)
 }
@@ -430,7 +431,7 @@ fn parse<T: DeserializeOwned>(content: &[u8]) -> Result<T, String> {
     serde_json::from_slice(content).map_err(|error| error.to_string())
 }
 
-/// Writes the frames of a whole backup.
+/// Reads a complete backup stream and writes its files to `dir`.
 async fn write_frames(
     stream: &mut (impl AsyncRead + Unpin),
     folder: &Path,
@@ -515,7 +516,7 @@ mod tests {
 
     use super::*;
 
-    /// Adds a frame, as a node sends it.
+    /// Appends a frame in the node's wire format.
     fn send(sent: &mut Vec<u8>, kind: BackupFrameKind, content: &[u8]) {
         let length = u32::try_from(content.len()).expect("it is short");
         sent.push(kind as u8);

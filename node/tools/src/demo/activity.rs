@@ -1,4 +1,4 @@
-//! The synthetic history beside queue calls: IVR visits, campaign calls, chats and agent states.
+//! Synthetic history other than queue calls: IVR sessions, campaign calls, chats and agent states.
 
 use std::num::NonZeroU16;
 
@@ -20,7 +20,7 @@ use super::history::{Shift, WRAP_MS};
 const IVR_NUMBER: &str = "4000";
 const BREAK: &str = "lunch";
 
-/// A call that nobody answers.
+/// Creates an unanswered call.
 pub(super) fn new_call(from: String, to: &str, at: TimeMs, wait_ms: u32) -> SyntheticCall {
     SyntheticCall {
         number: NonZeroU16::MIN,
@@ -65,7 +65,7 @@ pub(super) fn self_service(rng: &mut StdRng, queued: &[SyntheticCall], callers: 
     calls.collect()
 }
 
-/// Lets a queue call arrive through the IVR.
+/// Routes a queue call through the IVR.
 pub(super) fn route_through_ivr(call: &mut SyntheticCall) {
     if call.canary.is_none() && call.training.is_none() {
         IVR_NUMBER.clone_into(&mut call.to);
@@ -73,7 +73,7 @@ pub(super) fn route_through_ivr(call: &mut SyntheticCall) {
     }
 }
 
-/// Adds a call for each attempt, which moves to its agent's next idle time, as with blending.
+/// Adds a call for each attempt, shifted to the agent's next idle slot as in call blending.
 pub(super) fn dial(
     rng: &mut StdRng,
     site: &Site,
@@ -117,7 +117,7 @@ fn next_idle(shift: &Shift, calls: &[SyntheticCall], from: u64, ms: u64) -> Opti
         .find(|at| busy.iter().all(|span| span.end <= *at || at + ms <= span.start))
 }
 
-/// The day's agent states, in the order in which they ended and numbered after `last_id`.
+/// The day's agent states, ordered by end time, with ids that continue from `last_id`.
 pub(super) fn states(site: &Site, shifts: &[Shift], calls: &[SyntheticCall], last_id: &mut u64) -> Vec<AgentSpanRow> {
     let mut all = Vec::new();
     for shift in shifts {

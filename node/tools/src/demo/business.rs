@@ -14,7 +14,7 @@ use strowger_model::time::TimeMs;
 use super::company::{CITIES, Company, PRODUCTS};
 
 const HOUR_MS: u64 = 3_600_000;
-/// Outcomes, repeated by their frequency, each with the chance that the caller calls again about it.
+/// Outcomes, repeated to weight them, each with the probability of a repeat call.
 const OUTCOMES: [(&str, f64); 8] = [
     ("question", 0.05),
     ("question", 0.05),
@@ -35,11 +35,11 @@ const PARTNERS: [(&str, &str, &str, u64, u64); 7] = [
     ("complaint", "dealer", "D2", 48, 80),
     ("complaint", "dealer", "D3", 48, 60),
 ];
-/// The longest ring time; a longer wait had a reason.
+/// The maximum ring time. Longer waits get a wait reason.
 const RING_MS: u32 = 7_000;
 const LEADS_PER_DAY: usize = 6;
 
-/// Has its own generator, so that it does not affect the traffic.
+/// Uses a separate RNG, so that it does not affect the generated traffic.
 pub(super) struct Business<'c> {
     company: &'c Company,
     rng: StdRng,
@@ -167,7 +167,7 @@ impl<'c> Business<'c> {
         leads.collect()
     }
 
-    /// A fictitious number above those of the customers.
+    /// A fictitious number outside the range used by customers.
     fn unknown_number(&mut self) -> String {
         let (.., prefix) = *self.pick(&CITIES);
         format!("{prefix}{}", self.rng.random_range(300..1_000_u32))

@@ -1,4 +1,5 @@
-//! The simulated agents' side of web chat and e-mail. They hand a conversation to a real agent if one is signed in, and else answer it.
+//! The simulated agents' side of web chat and e-mail. They transfer a conversation to a real agent if one is signed in,
+//! and otherwise answer it.
 
 use std::time::Duration;
 
@@ -9,14 +10,14 @@ use super::clerk::DemoDesk;
 
 /// The agents' reaction time.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The intervals between the polls that keep their inboxes connected.
+/// Rounds between the polls that keep the agents' inboxes connected.
 const INBOX_ROUNDS: u32 = 15;
 const GREETING: &str = "Hello! I am a simulated agent. To answer this chat yourself, run \
     `strowger user add me --agent a1`, open the link that it prints, and sign in.";
 const REPLY: &str = "I have your message. Try reloading this page or killing a node: the chat continues.";
 const EMAIL_REPLY: &str = "Thank you for your e-mail. This reply is from a simulated agent.";
 
-/// Works the conversations of the `simulated` agents for ever.
+/// Handles the conversations of the `simulated` agents indefinitely.
 pub(super) async fn run(clerk: DemoDesk, simulated: Vec<String>) {
     for round in (0..INBOX_ROUNDS).cycle() {
         for agent in simulated.iter().filter(|_| round == 0) {

@@ -1,7 +1,7 @@
-//! Agents at their screens: what they write after a talk, and the cases that they open and close. They do it over the
-//! interface of any node that answers, as every screen does.
+//! Simulated agent desktops: submit wrap-ups, and open and close cases. Like a real desktop, they use the API of any
+//! reachable node.
 //!
-//! The number of cases is bounded, however long the demonstration runs.
+//! The number of cases stays bounded however long the demo runs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,20 +16,20 @@ use tokio::time::sleep;
 use super::company::{ANNA, Company};
 use super::http::{DemoClient, DemoClientError};
 
-/// Open cases. With more, only Anna's complaint is taken, and the oldest ones but hers are closed. So are overdue ones.
+/// Maximum open cases. Above it, only Anna's complaint is opened, and the oldest cases other than hers are closed.
+/// Overdue cases are closed too.
 const OPEN_MAX: usize = 20;
-/// Closed cases that stay.
+/// Maximum closed cases retained.
 const CLOSED_MAX: usize = 200;
-/// How often these numbers are looked at.
+/// How often the case limits are enforced.
 const TIDY: Duration = Duration::from_secs(60);
-/// How often, and at which interval, an agent looks whether the talk is over at the screen too.
+/// How many times an agent polls for the wrap-up state after a call.
 const LOOKS: usize = 5;
 const LOOK: Duration = Duration::from_millis(300);
-/// Longest time for a request.
 const PATIENCE: Duration = Duration::from_secs(5);
-/// The campaign whose calls agents take when they have nothing else to do.
+/// The campaign that idle agents work on.
 const CHECKS: &str = "heat-pump-check";
-/// Cases that are there from the beginning: their kinds, and when the customers were promised a call.
+/// Seed cases: the case type, and when a callback was promised.
 const FIRST_CASES: [(&str, Option<&str>); 6] = [
     ("complaint", Some("2 minutes")),
     ("repair", None),
@@ -39,7 +39,7 @@ const FIRST_CASES: [(&str, Option<&str>); 6] = [
     ("enquiry", None),
 ];
 
-/// The words that an agent writes about a talk.
+/// An agent's wrap-up of a call.
 #[derive(Debug, Default)]
 struct Words {
     outcome: &'static str,
@@ -67,7 +67,7 @@ impl Words {
     }
 }
 
-/// Writes for all agents of the demonstration.
+/// The API client shared by all simulated agents.
 #[derive(Clone, Debug)]
 pub(super) struct DemoDesk {
     apis: Vec<DemoClient>,
@@ -79,7 +79,7 @@ impl DemoDesk {
         Self { apis, company }
     }
 
-    /// Writes down how the last talk of an agent went, if there was one.
+    /// Submits the wrap-up for the agent's last call, if any.
     pub(super) async fn wrap_up(&self, agent: &str) {
         for _ in 0..LOOKS {
             sleep(LOOK).await;
@@ -99,13 +99,13 @@ impl DemoDesk {
         }
     }
 
-    /// Lets an agent call somebody whose heat pump has to be checked. The exchange refuses that while callers wait.
+    /// Dials the agent's next campaign task. The PBX refuses this while callers are queued.
     pub(super) async fn call_next(&self, agent: &str) {
         let next = Action::TaskNext { preview: false, agent: agent.to_owned(), campaign: Some(CHECKS.to_owned()) };
         self.act(next).await;
     }
 
-    /// Everything that there is to say about the talk at a desk. `chance` is any number below 100.
+    /// Builds the wrap-up for the desk's call. `roll` is a random number below 100.
     fn end_of(&self, desk: &Desk, is_full: bool, chance: u32) -> Option<Action> {
         let call = desk.call.as_ref()?;
         let card = desk.card.as_ref();
@@ -133,10 +133,10 @@ impl DemoDesk {
         })
     }
 
-    /// A customer has called, who may have an open case already.
+    /// The wrap-up of an inbound call from a customer, who may already have an open case.
     fn calls(&self, customer: &str, open: Option<&Case>, is_full: bool, chance: u32) -> Words {
         match open {
-            // Hers is settled by the call that was promised.
+            // Anna's case is resolved by the promised callback.
             Some(_) if customer == ANNA || chance < 40 => {
                 Words { note: Some("Asked for a status update"), ..Words::of("question") }
             }
@@ -152,7 +152,7 @@ impl DemoDesk {
         }
     }
 
-    /// A customer has a complaint, or needs a repair, and is promised a call: tomorrow or in some minutes.
+    /// Opens a complaint or repair case, with a callback tomorrow or in a few minutes.
     fn opens(&self, kind: &'static str, customer: &str, chance: u32) -> Words {
         let call_back = match chance % 4 {
             0 => "1 day".to_owned(),
@@ -164,7 +164,7 @@ impl DemoDesk {
         }
     }
 
-    /// A case about something that a customer has bought.
+    /// A case about a product that the customer owns.
     fn wish(&self, kind: &str, customer: &str, chance: u32) -> CaseRequest {
         let product = self.company.product_of(customer);
         let faults = product.faults.iter().cycle();
@@ -176,7 +176,7 @@ impl DemoDesk {
         CaseRequest { kind: Some(kind.to_owned()), subject: fault.map(str::to_owned), fields, ..CaseRequest::default() }
     }
 
-    /// Keeps the numbers of open and closed cases bounded, for ever. The first ones are opened here.
+    /// Seeds the initial cases, then keeps the numbers of open and closed cases bounded. Never returns.
     pub(super) async fn maintain_cases(self) {
         loop {
             if let Some((mut open, closed)) = self.cases("").await.zip(self.cases("&state=closed").await) {
@@ -189,7 +189,7 @@ impl DemoDesk {
                     let close = json!({"state": "closed", "note": "Resolved by e-mail"});
                     self.send("PATCH", &path, &close).await;
                 }
-                // The newest come first.
+                // Sorted newest first.
                 for case in closed.iter().skip(CLOSED_MAX) {
                     let path = ops::case_delete(&case.id).to_string();
                     self.send("DELETE", &path, &json!({})).await;
@@ -211,7 +211,7 @@ impl DemoDesk {
         }
     }
 
-    /// Cases that are not closed, or others if the query says so; `None` without an answer.
+    /// Lists open cases, unless `query` selects another state; `None` if the request fails.
     async fn cases(&self, query: &str) -> Option<Vec<Case>> {
         let page: CasePage = self.get(&format!("{}?limit=1000{query}", ops::case_list())).await?;
         Some(page.cases)
@@ -227,7 +227,7 @@ impl DemoDesk {
         for api in &self.apis {
             match api.get(path).await {
                 Ok(found) => return Some(found),
-                // The operator may have ended this node.
+                // The operator may have killed this node.
                 Err(DemoClientError::Unreachable(..)) => {}
                 Err(error) => {
                     tracing::debug!(%error, path, "API read failed");
@@ -252,8 +252,7 @@ impl DemoDesk {
     }
 }
 
-/// The cases that are to be closed: those that are overdue, since they raise an alarm, and if there are too many, those
-/// that were opened first.
+/// The cases to close: overdue ones, since they raise an alarm, and the oldest ones above the limit.
 fn stale(mut open: Vec<Case>) -> Vec<Case> {
     open.sort_by(|one, other| one.opened_at.cmp(&other.opened_at));
     let excess = open.len().saturating_sub(OPEN_MAX);
@@ -262,7 +261,7 @@ fn stale(mut open: Vec<Case>) -> Vec<Case> {
     stale.map(|(_, case)| case).collect()
 }
 
-/// An agent has called somebody for a campaign.
+/// The wrap-up of an outbound campaign call.
 fn called(task: &DeskTask, chance: u32) -> Words {
     match (&task.case, chance) {
         (Some(case), _) => Words::settled(case),
@@ -291,7 +290,7 @@ mod tests {
         serde_json::from_value(customer).expect("a customer")
     }
 
-    /// A customer has called, who waits for these cases.
+    /// A desk on a call with a customer who has these open cases.
     fn desk(id: &str, cases: &[&str]) -> Desk {
         let case = |id: &&str| Case { id: (*id).into(), ..Case::default() };
         Desk {
@@ -305,7 +304,7 @@ mod tests {
         }
     }
 
-    /// The outcome that an agent chooses, and the case that is written with it.
+    /// The outcome and case that an agent submits.
     fn written(desk: &Desk, is_full: bool, chance: u32) -> (String, Option<CaseRequest>) {
         match clerk().end_of(desk, is_full, chance) {
             Some(Action::EndTalk { outcome, case, .. }) => {

@@ -1,8 +1,8 @@
-//! The company of the demonstration. It sells washing machines and heat pumps, and has about a hundred customers
-//! with purchases and repairs.
+//! The demo's fictitious company. It sells washing machines and heat pumps, and has about a hundred customers with
+//! purchases and repairs.
 //!
-//! Everything but the days is the same at each start. The days count back from today, so that some machines are always
-//! old enough for a check. The numbers belong to nobody: the German authority keeps them free for films and examples.
+//! The data is deterministic except for dates, which are relative to today so that some appliances are always due for a
+//! check. Phone numbers are from the ranges that the German regulator reserves for fiction.
 
 use std::collections::BTreeMap;
 
@@ -16,22 +16,22 @@ use strowger_api::{CustomerImport, CustomerLine, CustomerUpload, Record, RecordL
 
 use super::http::{DemoClient, DemoClientError};
 
-/// The id of the customer whose machine leaks in the story that the quickstart tells.
+/// The id of the customer with the leaking washing machine in the quickstart.
 pub(super) const ANNA: &str = "1234";
 
-/// Customers besides the first two.
+/// Generated customers, in addition to those in `ORDERS`.
 const PEOPLE: usize = 118;
-/// Id of the first of them.
+/// The id of the first generated customer.
 const FIRST_ID: usize = 3_001;
 /// Anonymous sales, and as many repairs: two a day for six weeks.
 const COUNTER_TRADE: i64 = 84;
 const SEED: u64 = 1_889;
 
-/// Customers whose orders are looked up in the menus: id, name, the day on which the order was sent, and its price.
+/// Customers whose orders can be looked up in the IVR: id, name, shipping date and total.
 const ORDERED: [(&str, &str, &str, &str); 2] =
     [(ANNA, "Anna Meyer", "2026-12-22", "$12.50"), ("2345", "Wang Wei", "2026-12-23", "¥320.50")];
 
-/// Cities with their regions, and with the beginnings of the free numbers there. Three digits follow.
+/// City, region and the prefix of its fictitious numbers. Three digits follow the prefix.
 pub(super) const CITIES: [(&str, &str, &str); 5] = [
     ("Berlin", "east", "+493023125"),
     ("Hamburg", "north", "+494066969"),
@@ -78,15 +78,14 @@ const LAST_NAMES: [&str; 30] = [
     "Vogel",
 ];
 
-/// Something that the company sells.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Product {
     pub id: &'static str,
     model: &'static str,
     warranty_months: u32,
-    /// Its list price.
+    /// List price.
     pub price: u32,
-    /// The words of customers when it is broken.
+    /// Typical fault descriptions.
     pub faults: [&'static str; 3],
 }
 
@@ -140,11 +139,11 @@ pub(super) struct Company {
     customers: Vec<CustomerLine>,
     purchases: Vec<RecordLine>,
     repairs: Vec<RecordLine>,
-    /// A product that each customer has.
+    /// One product owned by each customer.
     owned: BTreeMap<String, &'static Product>,
 }
 
-/// A record without its line.
+/// Creates a record. Its line number is set on upload.
 fn record(id: String, customer: Option<&str>, fields: &[(&str, &str)]) -> RecordLine {
     let fields = fields.iter();
     RecordLine {
@@ -174,7 +173,7 @@ impl Company {
         }
         for place in 0..PEOPLE {
             let first = FIRST_NAMES[place % FIRST_NAMES.len()];
-            // Nobody has the same name twice.
+            // Keeps full names unique.
             let last = (place * 7 + place / FIRST_NAMES.len()) % LAST_NAMES.len();
             let (id, name) = ((FIRST_ID + place).to_string(), format!("{first} {}", LAST_NAMES[last]));
             company.meet(&id, &name, &[]);
@@ -189,7 +188,7 @@ impl Company {
         company
     }
 
-    /// Adds the dealers' and stations' recent business with people who are not in the CRM.
+    /// Adds recent sales and repairs for walk-in customers who are not in the CRM.
     fn add_counter_trade(&mut self, today: Date, dice: &mut SmallRng) {
         for number in 0..COUNTER_TRADE {
             let product = &PRODUCTS[dice.random_range(0..PRODUCTS.len())];
@@ -216,7 +215,7 @@ impl Company {
         }
     }
 
-    /// Adds a customer. Of some the city is not known yet, so that agents have something to ask.
+    /// Adds a customer. Some have no city, so that agents have something to ask.
     fn meet(&mut self, id: &str, name: &str, more: &[(&str, &str)]) {
         let place = self.customers.len();
         let (city, region, numbers) = CITIES[place % CITIES.len()];
@@ -236,7 +235,7 @@ impl Company {
         });
     }
 
-    /// Sells something to a customer, so many days ago. Some machines were repaired since.
+    /// Adds a purchase made `days` ago, with repairs for some appliances.
     fn sell(&mut self, customer: &str, product: &'static Product, (today, days): (Date, i64), dice: &mut SmallRng) {
         let id = format!("P{}", 1_001 + self.purchases.len());
         let price = product.price * dice.random_range(90..=100_u32) / 100;
@@ -252,7 +251,7 @@ impl Company {
         ];
         self.purchases.push(record(id.clone(), Some(customer), &fields));
         self.owned.insert(customer.to_owned(), product);
-        // A few machines are repaired again and again.
+        // A few appliances have repeat repairs.
         let repairs = match self.purchases.len() % 20 {
             3 => 3,
             7 | 12 | 18 => 1,
@@ -314,7 +313,7 @@ impl Company {
         self.owned.get(customer).copied().unwrap_or(&PRODUCTS[0])
     }
 
-    /// All records by kind. Those that others name come first.
+    /// All records by kind, with referenced kinds first.
     fn records(self) -> Vec<(&'static str, Vec<RecordLine>)> {
         let products = PRODUCTS.iter().map(|product| {
             let warranty = product.warranty_months.to_string();
@@ -358,18 +357,17 @@ impl Company {
     }
 }
 
-/// True for an exchange with the sample site that has not got everything yet: the repairs come last.
+/// True if the sample data is incomplete. Repairs are imported last.
 pub(super) async fn needs_seeding(api: &DemoClient) -> bool {
     let repairs = api.get::<Vec<Record>>(ops::record_list("repair").param("limit", 1).target()).await;
-    // If nobody knows, the customers stay as people have changed them.
+    // On error, assume that it is complete, so that edited customers are not overwritten.
     repairs.is_ok_and(|repairs| repairs.is_empty())
 }
 
-/// Gives an exchange with the sample site all customers and records. Repeating it changes nothing.
+/// Imports all sample customers and records. Idempotent.
 ///
 /// # Errors
-/// The exchange does not take all of them. A node that is behind may not know the customers yet when their purchases
-/// come.
+/// Fails if any row is rejected. A lagging node may not have the customers yet when their purchases arrive.
 pub(super) async fn seed(api: &DemoClient) -> Result<(), DemoClientError> {
     let mut company = Company::generate();
     let mut rows = std::mem::take(&mut company.customers);

@@ -1,8 +1,7 @@
-//! Setting up the cluster of a demonstration: the first node, the others, and waiting until all
-//! are ready.
+//! Sets up the demo cluster: bootstraps the first node, joins the others, and waits until all are ready.
 //!
-//! Each step checks what exists already, so that an interrupted start is continued. Nodes join
-//! with one-time tokens like any others; no file is copied from one data folder to another.
+//! Each step is idempotent, so that an interrupted start can resume. Nodes join with one-time tokens as in production;
+//! no file is copied between data directories.
 
 use std::fmt::Display;
 use std::net::SocketAddr;
@@ -22,25 +21,23 @@ use super::http::{DemoClient, DemoClientError};
 use super::nodes::Nodes;
 use crate::limits;
 
-/// How often starting nodes are asked whether they are ready.
+/// How often starting nodes are polled for readiness.
 const ASK: Duration = Duration::from_millis(200);
-/// Lifetime of a join token in seconds. It is used at once.
+/// Join token lifetime in seconds. The token is used immediately.
 const INVITATION_S: u64 = 600;
-/// Name of the cluster.
 const NAME: &str = "demo";
 
-/// The HTTP interfaces of the running nodes.
+/// API clients for the running nodes.
 #[derive(Debug)]
 pub(super) struct Exchange {
     apis: Vec<DemoClient>,
 }
 
 impl Exchange {
-    /// Starts the nodes, and founds the cluster and joins them where that is still to be done.
+    /// Starts the nodes, bootstrapping the cluster and joining nodes as needed.
     ///
     /// # Errors
-    /// `SW0502` when a node does not come up or is not let in, `SW0107` when an address is
-    /// taken.
+    /// `SW0502` if a node fails to start or join, `SW0107` if an address is in use.
     pub(super) async fn bootstrap(folder: &DemoDir, nodes: &mut Nodes) -> Result<Self, OperatorError> {
         for number in folder.node_numbers() {
             folder.write_node_file(number)?;
@@ -83,7 +80,7 @@ impl Exchange {
     /// Waits until every node is ready and every service address is served.
     ///
     /// # Errors
-    /// `SW0502` when that takes too long or a node ends.
+    /// `SW0502` on timeout, or if a node exits.
     pub(super) async fn wait_ready(
         &self,
         folder: &DemoDir,
@@ -97,7 +94,7 @@ impl Exchange {
         Ok(())
     }
 
-    /// The first thing that is not ready yet; `None` when all is.
+    /// Describes the first thing that is not ready; `None` if everything is.
     async fn missing(&self, sip: &[SocketAddr]) -> Option<String> {
         for (number, api) in (1u8..).zip(&self.apis) {
             if !api.responds_ok(ops::health_ready::OPERATION.path).await {
@@ -120,7 +117,7 @@ impl Exchange {
         self.first_api().get(ops::node_list::OPERATION.path).await
     }
 
-    /// Waits until every node is up and votes.
+    /// Waits until every node is up and a voter.
     async fn agree(&self, folder: &DemoDir, nodes: &mut Nodes) -> Result<(), OperatorError> {
         let deadline = Instant::now() + limits::DEMO_START_TIMEOUT;
         loop {
@@ -135,7 +132,7 @@ impl Exchange {
         }
     }
 
-    /// Requests a join token for a node, until the cluster can make one.
+    /// Requests a join token for a node, retrying until the cluster can issue one.
     async fn invitation(&self, number: u8, folder: &DemoDir, nodes: &mut Nodes) -> Result<String, OperatorError> {
         let deadline = Instant::now() + limits::DEMO_START_TIMEOUT;
         let body = serde_json::json!({ "ttl_s": INVITATION_S, "node": number });
@@ -143,7 +140,7 @@ impl Exchange {
             let asked = self.first_api().post::<Invitation>(ops::node_invite::OPERATION.path, &body).await;
             let waiting_for = match asked {
                 Ok(invitation) => return Ok(invitation.token),
-                // The answer is 503 until a leader is elected.
+                // The API returns 503 until a leader is elected.
                 Err(error @ (DemoClientError::Unreachable(..) | DemoClientError::Refused(503 | 504, _))) => {
                     error.to_string()
                 }
@@ -157,7 +154,7 @@ impl Exchange {
     }
 }
 
-/// Waits a moment. Fails when a node has ended or the time is over.
+/// Sleeps for one poll interval. Fails if a node has exited or the deadline has passed.
 async fn patience(
     deadline: Instant,
     waiting_for: &str,
@@ -193,7 +190,7 @@ fn is_member(data: &Path) -> bool {
     Identity::load(data).is_ok()
 }
 
-/// The identity of the first node. If it has none, it founds the cluster.
+/// Loads the first node's identity, or initialises a new cluster if it has none.
 fn first_identity(folder: &DemoDir) -> Result<Identity, OperatorError> {
     let data = folder.data_dir(1);
     let known = match Identity::load(&data) {

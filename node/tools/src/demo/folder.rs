@@ -1,8 +1,8 @@
-//! The folder of a demonstration: what belongs to it, and which process uses it.
+//! The demo directory: its layout and its lock.
 //!
-//! A folder belongs to a demonstration if it has our marker file, which is also a lock: only
-//! one demonstration uses it at a time. Nothing else is ever written to or deleted: a folder
-//! with foreign files is refused, and starting over removes only the files named here.
+//! A marker file identifies a demo directory and also serves as a lock, so only one demo uses it at a time. Other data
+//! is never modified: a non-empty directory without the marker is rejected, and `--fresh` removes only the files named
+//! here.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
@@ -16,36 +16,34 @@ use strowger_platform::fault::{OperatorError, code};
 
 /// The marker and lock.
 pub(super) const MARKER: &str = "demo.lock";
-/// Files at the top of the folder, apart from the marker and the site's own files. The last one is written by
-/// operators' commands.
+/// Top-level files, excluding the marker and the site's attachments. The last one is written by the CLI.
 pub(super) const FILES: [&str; 4] = ["phones.csv", "admin.token", "site.toml", "admin.token.nodes"];
-/// Nodes of a demonstration: a cluster has at most five voters.
+/// A cluster has at most five voters.
 pub(super) const NODES_MAX: u8 = 5;
 
 pub(super) const API_PORT: u16 = 8080;
-/// Port of each node for its peers.
+/// Each node's peer port.
 pub(super) const CLUSTER_PORT: u16 = 7400;
-/// Port of SIP on each service address.
+/// The SIP port on each service address.
 pub(super) const SIP_PORT: u16 = 5060;
 
 #[derive(Debug)]
 pub(super) struct DemoDir {
     root: PathBuf,
     nodes: u8,
-    /// Held until the demonstration ends.
+    /// Held until the demo exits.
     _lock: Flock<File>,
 }
 
 impl DemoDir {
-    /// Opens `dir` for `nodes` nodes and creates it if needed. With `fresh`, [`DemoDir::clear`] is
-    /// to remove the contents of an earlier demonstration.
+    /// Opens `dir` for `nodes` nodes, creating it if needed. With `fresh`, the caller must remove the previous demo's
+    /// contents with [`DemoDir::clear`].
     ///
     /// # Errors
-    /// `SW0501` if it has foreign files, another demonstration uses it, or it was made for another
-    /// number of nodes.
+    /// `SW0501` if it contains unrelated files, is in use by another demo, or was created for more nodes.
     pub(super) fn open(dir: &Path, nodes: u8, fresh: bool) -> Result<Self, OperatorError> {
         fs::create_dir_all(dir).map_err(|error| trouble(dir, &error))?;
-        // Absolute paths, since the console and the nodes run in other folders.
+        // Paths must be absolute, since the console and the nodes have other working directories.
         let root = fs::canonicalize(dir).map_err(|error| trouble(dir, &error))?;
         let marker = root.join(MARKER);
         if !marker.is_file() {
@@ -77,16 +75,16 @@ impl DemoDir {
         Ok(folder)
     }
 
-    /// Removes the files of an earlier demonstration, and nothing else. Its nodes must have ended.
+    /// Removes only the files of a previous demo, whose nodes must have exited.
     ///
     /// # Errors
-    /// `SW0501` when something cannot be removed.
+    /// `SW0501` if a file cannot be removed.
     pub(super) fn clear(&self) -> Result<(), OperatorError> {
         for number in 1..=NODES_MAX {
             let folder = self.node_dir(number);
             ignore_missing(fs::remove_dir_all(&folder)).map_err(|error| trouble(&folder, &error))?;
         }
-        // The site's own files stay: they are written again if their content differs.
+        // The site's attachments are kept, and rewritten if their content differs.
         for name in FILES {
             let path = self.root.join(name);
             ignore_missing(fs::remove_file(&path)).map_err(|error| trouble(&path, &error))?;
@@ -94,7 +92,7 @@ impl DemoDir {
         Ok(())
     }
 
-    /// The folder itself, absolute.
+    /// The absolute path of the directory.
     pub(super) fn root(&self) -> &Path {
         &self.root
     }
@@ -119,7 +117,7 @@ impl DemoDir {
         self.node_dir(number).join("pid")
     }
 
-    /// The output of a node while it starts, before its log is open.
+    /// Captures a node's output before its log is open.
     pub(super) fn start_log(&self, number: u8) -> PathBuf {
         self.node_dir(number).join("log/start.log")
     }
@@ -138,10 +136,10 @@ impl DemoDir {
         self.root.join("phones.csv")
     }
 
-    /// Writes the node file of a node that has none.
+    /// Writes a node file unless it exists.
     ///
     /// # Errors
-    /// `SW0501` when it cannot be written.
+    /// `SW0501` if it cannot be written.
     pub(super) fn write_node_file(&self, number: u8) -> Result<(), OperatorError> {
         let path = self.node_file(number);
         if path.is_file() {
@@ -152,10 +150,10 @@ impl DemoDir {
         write_atomic(&path, node_file(number).as_bytes(), 0o644)
     }
 
-    /// The passwords as written; empty when there is no file.
+    /// Reads the passwords; empty if the file does not exist.
     ///
     /// # Errors
-    /// `SW0501` when the file cannot be read or understood.
+    /// `SW0501` if the file cannot be read or parsed.
     pub(super) fn read_passwords(&self) -> Result<BTreeMap<String, String>, OperatorError> {
         let path = self.phones_file();
         if !path.is_file() {
@@ -195,10 +193,10 @@ pub(super) fn cluster_address(number: u8) -> SocketAddr {
     SocketAddr::new(address(number), CLUSTER_PORT)
 }
 
-/// Writes a file completely or not at all, with its final mode from the beginning.
+/// Writes a file atomically, creating it with its final mode.
 ///
 /// # Errors
-/// `SW0501` when it cannot be written.
+/// `SW0501` if it cannot be written.
 pub(super) fn write_atomic(path: &Path, bytes: &[u8], mode: u32) -> Result<(), OperatorError> {
     let draft = path.with_extension("new");
     let written = || -> std::io::Result<()> {
@@ -213,7 +211,7 @@ pub(super) fn write_atomic(path: &Path, bytes: &[u8], mode: u32) -> Result<(), O
     written().map_err(|error| trouble(path, &error))
 }
 
-/// Refuses a folder without our marker, unless it is empty.
+/// A directory without the marker is accepted only if it is empty.
 fn refuse_strangers(root: &Path) -> Result<(), OperatorError> {
     let mut entries = fs::read_dir(root).map_err(|error| trouble(root, &error))?;
     let Some(entry) = entries.next() else {

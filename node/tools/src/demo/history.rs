@@ -26,16 +26,16 @@ use super::reviews::{self, Dialogue};
 
 /// Enough for a forecast's backtest.
 const DAYS: i32 = 42;
-/// Shifts are imported for the history, and for so many days ahead.
+/// Shifts are imported for the history and this many days ahead.
 const SHIFT_DAYS: i32 = 7;
 const HOUR_MS: u64 = 3_600_000;
 /// Mean calls per hour from 08:00.
 const PROFILE: [u64; 10] = [7, 12, 18, 16, 10, 11, 15, 13, 8, 5];
 /// The volume of each day from Monday, in percent.
 const WEEK: [u64; 7] = [120, 105, 100, 100, 90, 50, 40];
-/// The start of each eight-hour shift and of its lunch break, in quarters after 08:00.
+/// The start of each eight-hour shift and of its lunch break, in quarter hours after 08:00.
 const SHIFTS: [(&str, u64, u64); 4] = [("d1", 0, 16), ("d2", 0, 18), ("d3", 8, 20), ("a1", 8, 22)];
-/// Agent states are generated for so many days, for the console's replay.
+/// Days of agent states to generate, for the console's replay.
 const STATE_DAYS: i32 = 7;
 pub(super) const WRAP_MS: u64 = 10_000;
 const RETRIES: u32 = 5;
@@ -70,7 +70,7 @@ pub(super) async fn load(api: &DemoClient, site: &Site) -> Result<(), DemoClient
         if is_last {
             dialogue.record(&mut calls);
         }
-        // Its own generator keeps the queue's calls and reviews independent of the other activity.
+        // A separate RNG keeps the queue's calls and reviews independent of the other activity.
         let mut other = StdRng::seed_from_u64(1_000 + u64::from(offset.unsigned_abs()));
         calls.extend(activity::self_service(&mut other, &calls, &callers));
         let mut leads = business.leads(TimeMs(opens));
@@ -174,7 +174,8 @@ fn roster(now: &Zoned) -> Vec<Value> {
     rows
 }
 
-/// Nearly Poisson arrivals, each abandoned after the caller's patience until [`answer`] finds an agent.
+/// Approximately Poisson arrivals. Each call abandons when the caller's patience runs out, unless [`assign_agents`]
+/// finds an agent first.
 fn arrivals(rng: &mut StdRng, opens: u64, volume: u64, callers: &[String]) -> Vec<SyntheticCall> {
     const SLOTS: u64 = 120;
     let mut calls = Vec::new();

@@ -9,7 +9,7 @@ use strowger_api::{ErrorBody, Problem};
 
 use crate::limits::REQUEST_TIMEOUT;
 
-/// Bytes read of a response. A longer one is an error.
+/// Maximum response size. A larger response is an error.
 const ANSWER_BYTES_MAX: u64 = 16 << 20;
 
 #[derive(Clone, Debug)]
@@ -24,17 +24,17 @@ pub(super) enum DemoClientError {
     Unreachable(SocketAddr, String),
     #[error("{}: {}", .1.code, .1.what)]
     Refused(u16, Problem),
-    /// Rows of a table were refused.
+    /// Some rows of an import were rejected.
     #[error("{1} rows of {0} were rejected")]
     Incomplete(String, u64),
-    /// The response is not what our interface sends.
+    /// The response is not in the API's format.
     #[error("unexpected response from {0}: {1}")]
     Strange(SocketAddr, String),
 }
 
 impl DemoClient {
-    /// The interface at `address`, used with the admin token in a file. The file is read for each
-    /// request, because the node writes it anew when the token is renewed.
+    /// A client for the API at `address`. The admin token file is read on each request, because the node rewrites it
+    /// when the token is renewed.
     pub(super) fn new(address: SocketAddr, token_file: &Path) -> Self {
         Self { address, token_file: token_file.to_owned() }
     }

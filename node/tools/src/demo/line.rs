@@ -1,8 +1,7 @@
-//! One phone of the demonstration: registers, dials, answers, talks and hangs up.
+//! A simulated SIP phone: registers, dials, answers, sends audio and hangs up.
 //!
-//! It has one call at a time and rejects a second one as busy. It knows all service addresses
-//! and tries the next one when the present one does not answer, as a phone with a list of
-//! servers does. So it survives the death of any node.
+//! It handles one call at a time and rejects a second as busy. Like a phone with a server list, it fails over to the
+//! next service address when the current one does not respond, so it survives the failure of any node.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -18,12 +17,12 @@ use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use super::voice::ToneSender;
 
-/// Longest wait for the answer to a REGISTER before the next address is tried.
+/// REGISTER timeout, after which the next address is tried.
 const REGISTER_PATIENCE: Duration = Duration::from_secs(3);
-/// Longest silence after an INVITE before the call is given up.
+/// How long to wait for any response to an INVITE.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 const RINGING_MAX: Duration = Duration::from_secs(20);
-/// Longest wait for the end of a call after we hung up.
+/// How long to wait for the call to end after sending BYE.
 const GOODBYE: Duration = Duration::from_secs(2);
 /// Ends a hairpinned call whose BYE was lost.
 const HAIRPIN_MAX: Duration = Duration::from_secs(7_200);
@@ -35,11 +34,11 @@ const PORT: u16 = 5060;
 pub(super) struct LineSpec {
     pub ip: IpAddr,
     pub hz: u16,
-    /// Extension, or the number of somebody outside.
+    /// The extension, or the number of an external party.
     pub extension: String,
-    /// Password of the extension; empty for people outside, who do not register.
+    /// The extension's password; empty for external parties, which do not register.
     pub password: String,
-    /// Domain of the tenant.
+    /// The tenant's SIP domain.
     pub domain: String,
     /// Service addresses, the preferred one first.
     pub servers: Vec<SocketAddr>,
@@ -50,7 +49,6 @@ pub(super) enum Outcome {
     Talked,
     /// It ended before it was answered, with this status if there was one.
     Unanswered(Option<u16>),
-    /// No response arrived at all.
     Silent,
 }
 
@@ -73,17 +71,18 @@ impl Line {
         Ok(Self { spec, server: 0, phone, invites, voice })
     }
 
-    /// A line for one call of a phone that has several at once. `spec` says who calls, and the first server is used.
+    /// Creates a line for one call on a phone that handles several concurrently. `spec` identifies the caller, and its
+    /// first server is used.
     pub(super) async fn from_phone(phone: &Phone, spec: LineSpec) -> std::io::Result<Self> {
         let voice = ToneSender::open(spec.ip, spec.hz).await?;
         let server = spec.servers.first().copied();
         let server = server.unwrap_or_else(|| phone.flow().remote);
-        // Calls to the phone arrive elsewhere.
+        // Incoming calls are delivered to the phone's own receiver.
         let (_, invites) = mpsc::channel(1);
         Ok(Self { phone: phone.for_user(&spec.extension, server), spec, server: 0, invites, voice })
     }
 
-    /// Registers at the present address, or at the next one that answers. False if none did.
+    /// Registers at the current address, or the next one that responds. Returns false if none does.
     pub(super) async fn register(&mut self) -> bool {
         for _ in 0..self.spec.servers.len() {
             match timeout(REGISTER_PATIENCE, self.phone.register(EXPIRES_S)).await {
@@ -100,7 +99,7 @@ impl Line {
         false
     }
 
-    /// Goes on to the next service address, with the same local address and port.
+    /// Switches to the next service address, keeping the local address and port.
     async fn move_on(&mut self) -> bool {
         self.server = (self.server + 1) % self.spec.servers.len().max(1);
         self.phone.stop().await;
@@ -120,7 +119,7 @@ impl Line {
         match timeout_at(deadline, self.invites.recv()).await {
             Ok(Some(invite)) => Some(invite),
             Ok(None) => {
-                // A phone that has stopped gets no calls. Its registration is renewed soon.
+                // A stopped phone receives no calls until it re-registers.
                 sleep_until(deadline).await;
                 None
             }
@@ -128,7 +127,7 @@ impl Line {
         }
     }
 
-    /// Calls a number and talks for `talk`, unless the other side hangs up first.
+    /// Calls a number and stays connected for `talk_time`, unless the far end hangs up first.
     pub(super) async fn dial(&mut self, number: &str, talk: Duration) -> Outcome {
         let (sender, events) = mpsc::unbounded_channel();
         let media = self.voice.media();
@@ -145,7 +144,7 @@ impl Line {
         outcome
     }
 
-    /// Answers a call after `ringing`, and talks for `talk`.
+    /// Answers a call after `ring_time` and stays connected for `talk_time`.
     pub(super) async fn answer(&mut self, invite: IncomingInvite, ringing: Duration, talk: Duration) -> Outcome {
         let media = self.voice.media();
         let answer = invite.sdp().and_then(|offer| sdp::answer(&offer, &media).ok());
@@ -186,7 +185,7 @@ impl Line {
         }
     }
 
-    /// Follows a call to its end.
+    /// Handles a call's events until it ends.
     async fn converse(
         &mut self,
         leg: &Leg,
@@ -237,7 +236,7 @@ impl Line {
             }
         }
         self.voice.stop();
-        // If the call is not over by now, the other end is gone.
+        // If the call has not ended by now, the far end is unreachable.
         leg.detach();
         outcome
     }
@@ -247,7 +246,7 @@ impl Line {
         let Some(offer) = offer else {
             let ours = sdp::offer(media);
             media.previous = Some(ours.clone());
-            // If the leg is over, its next event says so.
+            // If the leg has ended, its next event reports that.
             let _ = leg.accept_reinvite(Some(ours));
             return;
         };
@@ -289,7 +288,7 @@ pub(super) async fn hairpin(phone: &Phone, invite: IncomingInvite, number: &str)
         let deadline = Instant::now() + HAIRPIN_MAX;
         while let Ok(Some((_, event))) = timeout_at(deadline, events.recv()).await {
             match event {
-                // If a leg is over, its next event says so.
+                // If a leg has ended, its next event reports that.
                 LegEvent::Answered { sdp: Some(sdp), .. } => {
                     let _ = outbound.ack(None);
                     let _ = inbound.answer(sdp);
@@ -308,7 +307,7 @@ pub(super) fn reject_busy(invite: IncomingInvite) {
     invite.reject(&busy);
 }
 
-/// Opens the signalling of a phone, towards one of its servers.
+/// Starts a SIP user agent for one of the line's servers.
 pub(super) fn open_phone(
     spec: &LineSpec,
     server: usize,

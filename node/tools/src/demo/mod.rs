@@ -1,25 +1,24 @@
-//! The demonstration: an exchange of three nodes on this machine, and phones that call each
-//! other.
+//! The demo: a three-node cluster on this machine, with simulated phones.
 //!
-//! Three real processes with separate data folders found and join a cluster and get a sample
-//! site. Phones of the demonstration keep it busy. A dead node is never restarted here: the
-//! operator is to see that, and to do it.
+//! Three real processes with separate data directories form a cluster and load a sample site, and simulated phones
+//! generate traffic. A dead node is never restarted automatically, so that the operator can observe the failure and
+//! restart it.
 //!
-//! | module | what it does |
+//! | Module | Purpose |
 //! |---|---|
-//! | `folder` | the files of the folder, and the lock on it |
-//! | `nodes` | the processes: starting, recognising, ending |
-//! | `establish` | founding, joining, waiting until all serve |
-//! | `site` | the sample site and the operator's own |
-//! | `company` | the customers of the sample, with purchases and repairs |
+//! | `directory` | the layout of the demo directory, and its lock |
+//! | `nodes` | starting, identifying and stopping node processes |
+//! | `cluster` | bootstrapping, joining and waiting for readiness |
+//! | `site` | the sample site or a custom one |
+//! | `company` | sample customers, with purchases and repairs |
 //! | `history`, `reviews` | synthetic calls, shifts, transcripts and scores of past weeks |
-//! | `traffic`, `line`, `voice` | the phones of the demonstration |
-//! | `town` | customers who call and are called |
-//! | `clerk` | agents at their screens: outcomes and cases |
+//! | `traffic`, `line`, `tone` | simulated SIP phones |
+//! | `pstn` | simulated inbound and outbound customer calls |
+//! | `desk` | simulated agent desktops: outcomes and cases |
 //! | `chat` | the same agents in web chat and e-mail |
 //! | `operations` | users, an outage, a callback, a fax, an erasure and failed deliveries |
 //! | `servers` | mock IMAP, SMTP and CRM servers |
-//! | `screen` | what is printed, and the console |
+//! | `output` | terminal output and the console |
 
 mod activity;
 mod business;
@@ -61,9 +60,9 @@ use traffic::Traffic;
 
 /// How often the nodes are checked while no console is open.
 const WATCH: Duration = Duration::from_millis(500);
-/// After this, the history finishes loading in the background.
+/// How long startup waits for the history, which then finishes loading in the background.
 const HISTORY_WAIT: Duration = Duration::from_secs(2);
-/// The web pages that the demo lists at its start.
+/// The web pages that the demo lists at startup.
 const PAGES: [(&str, &str); 3] = [("reports", "/reports?period=30d"), ("wallboard", "/wall"), ("desktop", "/agent")];
 
 /// The options of `strowgerd demo`.
@@ -93,11 +92,11 @@ pub struct DemoOptions {
     pub nodes: u8,
 }
 
-/// Runs the demonstration until it gets SIGTERM, SIGINT or SIGHUP, or the console is closed.
-/// All its nodes have ended when this returns.
+/// Runs the demo until SIGTERM, SIGINT or SIGHUP, or until the console is closed. All nodes have exited when this
+/// returns.
 ///
 /// # Errors
-/// `SW05xx`, `SW0107` or `SW02xx`. Everything that was started has been ended by then.
+/// `SW05xx`, `SW0107` or `SW02xx`. Everything that was started is stopped first.
 pub fn run(options: &DemoOptions) -> Result<(), OperatorError> {
     runtime::run(run_to_end(options))
 }
@@ -118,10 +117,10 @@ async fn run_to_end(options: &DemoOptions) -> Result<(), OperatorError> {
     outcome
 }
 
-/// The folder of a demonstration for which nobody names one. `make demo` uses the same.
+/// The default demo directory, which `make demo` also uses.
 fn usual_folder(variable: impl Fn(&'static str) -> Option<OsString>) -> Result<PathBuf, OperatorError> {
     let named = |name: &'static str| variable(name).map(PathBuf::from);
-    // Other paths do not count (XDG Base Directory Specification).
+    // Relative paths are ignored, per the XDG Base Directory Specification.
     let state = named("XDG_STATE_HOME").filter(|folder| folder.is_absolute());
     let home = named("HOME").filter(|folder| folder.is_absolute());
     let state = state.or_else(|| Some(home?.join(".local/state")));
@@ -133,7 +132,7 @@ fn usual_folder(variable: impl Fn(&'static str) -> Option<OsString>) -> Result<P
 }
 
 async fn play(options: &DemoOptions, folder: &DemoDir, nodes: &mut Nodes) -> Result<(), OperatorError> {
-    // Mistakes in the operator's own site are reported before anything starts.
+    // Errors in a custom site file are reported before anything starts.
     let own = options.site.as_deref().map(DemoSite::load).transpose()?;
     let resumed = !options.fresh && folder.site_file().is_file();
     let site = match own {
@@ -159,10 +158,10 @@ async fn play(options: &DemoOptions, folder: &DemoDir, nodes: &mut Nodes) -> Res
     if is_new {
         site.apply(exchange.first_api(), folder).await?;
     }
-    // The customers of the sample come while the nodes begin to serve.
+    // Sample customers are seeded while the nodes become ready.
     let adding = async {
         let api = exchange.first_api();
-        // An earlier start may have been ended before they were there.
+        // An earlier run may have been interrupted before seeding finished.
         let is_wanted = is_new || company::needs_seeding(api).await;
         !is_wanted || site.add_customers(api).await.is_ok()
     };
@@ -198,7 +197,7 @@ async fn play(options: &DemoOptions, folder: &DemoDir, nodes: &mut Nodes) -> Res
     }
 }
 
-/// Starts loading the history, and returns what to say about it. The demo also runs without it.
+/// Starts loading the history and returns a status line. A failure is not fatal.
 async fn load_history(options: &DemoOptions, site: &DemoSite, exchange: &Exchange) -> Option<&'static str> {
     if !site.is_sample() {
         return None;
@@ -219,7 +218,7 @@ async fn load_history(options: &DemoOptions, site: &DemoSite, exchange: &Exchang
     })
 }
 
-/// Watches the nodes without a console. Reports when one has ended, and restarts none.
+/// Monitors the nodes in headless mode. Reports exits, but does not restart nodes.
 async fn watch(folder: &DemoDir, nodes: &mut Nodes) -> Result<(), OperatorError> {
     loop {
         for number in nodes.take_exited() {
@@ -243,7 +242,7 @@ fn ready_line(folder: &DemoDir, urls: &[String], sip: &[SocketAddr]) -> String {
     format!("ready nodes={} dir={} api={} sip={}\n", urls.len(), folder.root().display(), urls.join(","), sip.join(","))
 }
 
-/// The files that people need first, each with its purpose.
+/// Lists the files that a new user needs first, each with its purpose.
 fn files_text(folder: &DemoDir) -> String {
     format!(
         "phones.csv   SIP passwords for your own phones: {}\n\
@@ -253,7 +252,7 @@ fn files_text(folder: &DemoDir) -> String {
     )
 }
 
-/// The signals that end a demonstration.
+/// The signals that stop the demo.
 struct Stop {
     signals: [Signal; 3],
 }

@@ -1,9 +1,8 @@
-//! The nodes of a demonstration as processes: starting, recognising and ending them.
+//! Starts, identifies and stops the demo's node processes.
 //!
-//! A node is known by its pid file, since an operator may have restarted a killed node by hand.
-//! The system uses process numbers again, so a number counts only if its process runs the
-//! daemon with that node file. Nodes have process groups of their own: Ctrl-C in the terminal
-//! reaches only the demonstration, which then ends them in order.
+//! A node is identified by its PID file, since the operator may have restarted it manually. PIDs are reused, so a PID
+//! counts only if its process runs the daemon with that node file. Each node has its own process group, so Ctrl-C
+//! reaches only the demo, which then stops the nodes gracefully.
 
 use std::fs::{self, File};
 use std::net::{SocketAddr, TcpListener, UdpSocket};
@@ -21,29 +20,29 @@ use strowger_platform::fault::{OperatorError, code};
 use super::folder::{DemoDir, api_address, cluster_address, write_atomic};
 use crate::limits;
 
-/// How often a process that is to end is checked.
+/// How often a terminating process is polled.
 const LOOK: Duration = Duration::from_millis(50);
-/// Bytes shown of a node's last output.
+/// Maximum bytes of a node's output quoted in an error.
 const LAST_WORDS_MAX: usize = 600;
 
-/// An empty file that only its owner and group can read.
+/// Creates an empty file that only its owner and group can read.
 fn private_file(path: &Path) -> std::io::Result<File> {
     let mut options = File::options();
     options.write(true).create(true).truncate(true).mode(0o640);
     options.open(path)
 }
 
-/// The processes this demonstration started, by node number.
+/// The processes that this demo started, by node number.
 #[derive(Debug, Default)]
 pub(super) struct Nodes {
     children: Vec<(u8, Child)>,
 }
 
 impl Nodes {
-    /// Starts a node unless it runs already.
+    /// Starts a node unless it is already running.
     ///
     /// # Errors
-    /// `SW0107` when an address is taken, `SW0502` when the process cannot be started.
+    /// `SW0107` if an address is in use, `SW0502` if the process cannot be spawned.
     pub(super) fn start(&mut self, folder: &DemoDir, number: u8) -> Result<(), OperatorError> {
         if running(folder, number).is_some() {
             return Ok(());
@@ -70,7 +69,7 @@ impl Nodes {
         write_atomic(&folder.pid_file(number), pid.as_bytes(), 0o644)
     }
 
-    /// Fails if a node that this demonstration started has ended, and quotes its last output.
+    /// Fails if a node that this demo started has exited, quoting its last output.
     ///
     /// # Errors
     /// `SW0502`.
@@ -88,20 +87,20 @@ impl Nodes {
         Ok(())
     }
 
-    /// Numbers of the nodes that have ended since the last call.
+    /// Returns the nodes that have exited since the last call.
     pub(super) fn take_exited(&mut self) -> Vec<u8> {
         let exited = self.children.extract_if(.., |(_, child)| !matches!(child.try_wait(), Ok(None)));
         exited.map(|(number, _)| number).collect()
     }
 
-    /// Ends every node named by a pid file: by SIGTERM, and after a while by SIGKILL.
+    /// Stops every node that has a PID file: SIGTERM first, then SIGKILL after a timeout.
     pub(super) async fn stop_all(&mut self, folder: &DemoDir) {
         let mut left = all_running(folder);
         signal(&left, Signal::SIGTERM);
         let deadline = Instant::now() + limits::DEMO_STOP_TIMEOUT;
         while !left.is_empty() {
             tokio::time::sleep(LOOK).await;
-            // Child processes must be waited for, or they would seem to run for ever.
+            // Reap exited children, which would otherwise remain as zombies.
             self.take_exited();
             left.retain(|(number, pid)| runs(folder, *number, *pid));
             if !left.is_empty() && Instant::now() > deadline {
@@ -110,7 +109,7 @@ impl Nodes {
             }
         }
         for (_, child) in &mut self.children {
-            // A child that no pid file names any more is ended here; the others have ended.
+            // Kills any child that is no longer in a PID file. The others have already exited.
             let _ = child.kill();
             let _ = child.wait();
         }
@@ -118,7 +117,7 @@ impl Nodes {
     }
 }
 
-/// Ends nodes that an earlier demonstration in this folder has left running.
+/// Stops nodes left running by a previous demo in this directory.
 pub(super) async fn stop_stale_nodes(folder: &DemoDir) {
     Nodes::default().stop_all(folder).await;
 }
@@ -127,7 +126,7 @@ pub(super) fn none_running(folder: &DemoDir) -> bool {
     all_running(folder).is_empty()
 }
 
-/// Checks that no program uses the addresses of the nodes or the service addresses yet.
+/// Checks that the node and service addresses are not in use.
 ///
 /// # Errors
 /// `SW0107` naming the address.
@@ -160,11 +159,11 @@ fn taken(protocol: &str, address: SocketAddr, error: &std::io::Error) -> Operato
 }
 
 fn all_running(folder: &DemoDir) -> Vec<(u8, Pid)> {
-    // Include the nodes of an earlier demonstration that had more of them.
+    // Include the nodes of a previous, larger demo.
     (1..=super::folder::NODES_MAX).filter_map(|number| Some((number, running(folder, number)?))).collect()
 }
 
-/// The process of a node, if its pid file names one that runs.
+/// The PID in a node's PID file, if that node is running.
 fn running(folder: &DemoDir, number: u8) -> Option<Pid> {
     let text = fs::read_to_string(folder.pid_file(number)).ok()?;
     let pid = Pid::from_raw(text.trim().parse().ok().filter(|pid: &i32| *pid > 1)?);
@@ -181,7 +180,7 @@ fn runs(folder: &DemoDir, number: u8, pid: Pid) -> bool {
     node_file_in(&line).is_some_and(|path| fs::canonicalize(place.join(path)).is_ok_and(|path| path == wanted))
 }
 
-/// The node file in a command line as `/proc` shows it, with words ended by NUL.
+/// Extracts the node file from a NUL-delimited `/proc` command line.
 fn node_file_in(line: &[u8]) -> Option<&Path> {
     let mut words = line.split(|byte| *byte == 0);
     words.any(|word| word == b"run").then_some(())?;
@@ -202,7 +201,7 @@ fn path_of(word: &[u8]) -> &Path {
 
 fn signal(nodes: &[(u8, Pid)], signal: Signal) {
     for (_, pid) in nodes {
-        // It may have ended already, which is the purpose.
+        // The process may have exited already.
         let _ = kill(*pid, signal);
     }
 }
@@ -218,9 +217,8 @@ fn last_words(path: &Path) -> String {
     }
 }
 
-/// Writes the number of this process into the pid file beside a node file, if there is one, so
-/// that the demonstration finds a node that was restarted by hand. The daemon calls this after
-/// it has locked its data folder.
+/// Writes this process's PID to the PID file next to a node file, if one exists, so that the demo finds a manually
+/// restarted node. The daemon calls this after locking its data directory.
 pub fn update_pid_file(node_file: &Path) {
     let pid_file = node_file.with_file_name("pid");
     if pid_file.is_file() {
@@ -254,7 +252,7 @@ mod tests {
         let dir = tempfile::tempdir().expect("folder");
         let folder = DemoDir::open(dir.path(), 1, false).expect("new");
         folder.write_node_file(1).expect("written");
-        // The number of this test program, which runs but is not a node.
+        // This test process is running, but is not a node.
         write_atomic(&folder.pid_file(1), std::process::id().to_string().as_bytes(), 0o644).expect("written");
         assert!(none_running(&folder));
         for nonsense in ["", "0", "-1", "1", "x"] {
@@ -271,7 +269,7 @@ mod tests {
             .stdin(Stdio::piped())
             .spawn()
             .expect("a shell");
-        // Right after its start a program has no command line in `/proc` yet.
+        // A new process briefly has an empty command line in `/proc`.
         let line = format!("/proc/{}/cmdline", child.id());
         while fs::read(&line).expect("it runs").is_empty() {
             std::thread::yield_now();
@@ -287,7 +285,7 @@ mod tests {
         let folder = DemoDir::open(dir.path(), 1, false).expect("new");
         folder.write_node_file(1).expect("written");
         let mut child = pretender(&folder, "read forever");
-        // Keep the input open until the end: otherwise the shell would end by itself.
+        // Keep stdin open, or the shell would exit on EOF.
         let _input = child.stdin.take();
         assert!(!none_running(&folder));
         let waiting = std::thread::spawn(move || child.wait().expect("a child"));

@@ -1,4 +1,5 @@
-//! Fills the operational lists of the sample site through the API.
+//! Seeds the sample site's operational data through the API: users, a ban, an outage, a callback, an erasure and failed
+//! deliveries.
 
 use std::time::Duration;
 
@@ -19,10 +20,10 @@ const WEEK_S: u64 = 7 * 86_400;
 const POLL: Duration = Duration::from_secs(2);
 /// How long the rejected e-mail stays listed, with its alarm.
 const PROBLEM_LIFETIME: Duration = Duration::from_secs(900);
-/// Its presence shows that an earlier start has filled the lists.
+/// This user's existence shows that an earlier run has seeded the data.
 const SUPERVISOR: &str = "sabine";
 
-/// Fills the lists on the first start, and receives the webhook for ever.
+/// Seeds the data on the first start, then serves the webhook indefinitely.
 pub(super) async fn run(api: DemoClient) {
     let users = api.get::<Vec<User>>(ops::user_list::OPERATION.path).await;
     let is_new = users.is_ok_and(|users| users.iter().all(|user| user.name != SUPERVISOR));
@@ -77,7 +78,7 @@ async fn send_messages(api: &DemoClient) {
 }
 
 async fn seed(api: &DemoClient) -> Result<(), DemoClientError> {
-    // A text would need a TTS engine.
+    // A text announcement would need a TTS engine.
     let audio = STANDARD.encode(include_bytes!("../../../demo/hello.wav"));
     let notice = json!({ "name": "hello.wav", "base64": audio });
     for (operation, body) in [

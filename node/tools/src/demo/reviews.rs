@@ -52,7 +52,7 @@ impl Dialogue {
         Self { audio: STANDARD.encode(audio), utterances }
     }
 
-    /// Gives a day's last four answered calls this conversation. The very last becomes a training call.
+    /// Attaches this conversation to a day's last four answered calls. The very last becomes a training call.
     pub(super) fn record(&self, calls: &mut [SyntheticCall]) {
         let length = self.utterances.last().and_then(|last| u32::try_from(last.end_ms).ok());
         let mut scenario = Some("leak".to_owned());

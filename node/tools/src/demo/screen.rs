@@ -1,6 +1,6 @@
-//! The output of a demonstration, and the console it opens.
+//! The demo's terminal output, and the console that it opens.
 //!
-//! Standard output is for scripts, standard error for people.
+//! Standard output is machine-readable; standard error is for the user.
 
 use std::io::{IsTerminal, Write};
 use std::net::SocketAddr;
@@ -12,10 +12,10 @@ use tokio::process::Command;
 use super::folder::DemoDir;
 use super::site::DemoSite;
 
-/// The operators' program, which is installed beside the daemon.
+/// The CLI binary, installed next to the daemon.
 const CONSOLE: &str = "strowger";
 
-/// Prints to standard output at once.
+/// Prints to standard output and flushes.
 ///
 /// # Errors
 /// `SW0109` if standard output is closed.
@@ -28,11 +28,11 @@ pub(super) fn print(text: &str) -> Result<(), OperatorError> {
 }
 
 pub(super) fn print_note(text: &str) {
-    // If standard error is closed, nobody reads notes.
+    // Notes are best effort.
     let _ = writeln!(std::io::stderr(), "{text}");
 }
 
-/// True if a console is wanted and possible. If not, prints why.
+/// True if the console is enabled and available. Otherwise prints why not.
 pub(super) fn should_open_console(headless: bool) -> bool {
     let terminal = std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
     let reason = match (headless, terminal, console_program()) {
@@ -45,7 +45,7 @@ pub(super) fn should_open_console(headless: bool) -> bool {
     false
 }
 
-/// Explains how to register a phone, and numbers to call.
+/// Explains how to register a phone, and which numbers to call.
 pub(super) fn guide_text<'a>(
     folder: &DemoDir,
     sip: &[SocketAddr],
@@ -73,11 +73,10 @@ pub(super) fn guide_text<'a>(
     )
 }
 
-/// Opens the console and waits until it is closed. It dies with this process, and gets SIGTERM
-/// when this is dropped.
+/// Runs the console until it exits. It gets SIGTERM if this future is dropped.
 ///
 /// # Errors
-/// `SW0109` when it cannot be started.
+/// `SW0109` if it cannot be started.
 pub(super) async fn run_console(folder: &DemoDir, urls: &[String]) -> Result<(), OperatorError> {
     let failed = |error: &dyn std::fmt::Display| {
         let what = format!("cannot start the console: {error}");
@@ -95,7 +94,7 @@ pub(super) async fn run_console(folder: &DemoDir, urls: &[String]) -> Result<(),
     Ok(())
 }
 
-/// A console that gets SIGTERM when we end first, so that it can restore the terminal.
+/// Sends SIGTERM to the console on drop, so that it can restore the terminal.
 struct Running(tokio::process::Child);
 
 impl Drop for Running {
@@ -103,7 +102,7 @@ impl Drop for Running {
         let pid = self.0.id().and_then(|id| i32::try_from(id).ok());
         if let Some(pid) = pid {
             let pid = nix::unistd::Pid::from_raw(pid);
-            // It may have ended meanwhile.
+            // It may have exited already.
             let _ = nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGTERM);
         }
     }
@@ -129,7 +128,7 @@ mod tests {
         {
             assert!(text.contains(words), "{words} in {text}");
         }
-        // A site without extensions of its own needs no guide.
+        // Without free extensions there is no help text.
         assert_eq!(guide_text(&folder, &sip, &site, std::iter::empty()), "");
     }
 }

@@ -1,8 +1,7 @@
-//! The demonstration's site: the built-in sample or the operator's own file. It is applied
-//! through the same interface that `strowger site apply` uses.
+//! The demo's site: the built-in sample or a custom file, applied through the same API as `strowger site apply`.
 //!
-//! The applied site is stored in the folder. It can be edited there and applied again, and a
-//! second start can tell whether a site named on the command line is new.
+//! The applied site is stored in the demo directory. It can be edited there and reapplied, and a later run can detect
+//! whether the site given on the command line has changed.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -49,14 +48,13 @@ const SAMPLE_FAQ: (&str, &[u8]) = ("faq.csv", include_bytes!("../../../demo/faq.
 /// Used only with the demo's own servers, so it protects nothing.
 const SAMPLE_SECRET: (&str, &[u8]) = ("shop.secret", b"demo-webhook-secret-for-loopback-use-only");
 
-/// A site with the files it names, checked.
+/// A validated site with its attachments.
 #[derive(Debug)]
 pub(super) struct DemoSite {
-    /// Name for messages.
+    /// The file name, for error messages.
     file: String,
     text: String,
     attachments: BTreeMap<String, Vec<u8>>,
-    /// The site read from the text.
     pub read: ParsedSite,
 }
 
@@ -76,7 +74,7 @@ impl DemoSite {
         Self::of("site.toml", text, attachments.collect())
     }
 
-    /// A site file with the files it names, relative to it.
+    /// Loads a site file and the files that it references, relative to its directory.
     pub(super) fn load(path: &Path) -> Result<Self, OperatorError> {
         let file = path.display().to_string();
         let text = fs::read_to_string(path).map_err(|error| {
@@ -93,17 +91,17 @@ impl DemoSite {
         Ok(Self { file: file.to_owned(), text, attachments, read })
     }
 
-    /// True if this site is the one that the folder says was applied.
+    /// True if this site matches the copy stored in the demo directory.
     pub(super) fn is_applied(&self, folder: &DemoDir) -> bool {
         let same = |path: PathBuf, bytes: &[u8]| fs::read(path).is_ok_and(|kept| kept == bytes);
         same(folder.site_file(), self.text.as_bytes())
             && self.attachments.iter().all(|(name, bytes)| kept_as(folder, name).is_none_or(|path| same(path, bytes)))
     }
 
-    /// Applies the site, and stores it and the passwords in the folder.
+    /// Applies the site, and stores it and the passwords in the demo directory.
     ///
     /// # Errors
-    /// The exchange's refusal, or `SW0501` when the folder cannot be written.
+    /// The API's error, or `SW0501` if the directory is not writable.
     pub(super) async fn apply(&self, api: &DemoClient, folder: &DemoDir) -> Result<(), OperatorError> {
         let attachments = self.attachments.iter();
         let upload = SiteUpload {
@@ -132,11 +130,11 @@ impl DemoSite {
                 write_atomic(&path, bytes, 0o600)?;
             }
         }
-        // Write this file last: it shows that everything above is done.
+        // Written last: it marks the steps above as complete.
         write_atomic(&folder.site_file(), self.text.as_bytes(), 0o644)
     }
 
-    /// Adds the customers of the sample, with everything that belongs to them. A site of the operator's own gets none.
+    /// Seeds the sample customers and their records. Does nothing for a custom site.
     pub(super) async fn add_customers(&self, api: &DemoClient) -> Result<(), DemoClientError> {
         if !self.is_sample() {
             return Ok(());
@@ -185,8 +183,8 @@ fn refused(problem: &Problem) -> OperatorError {
     fault
 }
 
-/// The path in the folder for a file of the site. `None` if it would be outside the folder, or
-/// overwrite one of our own files.
+/// Where a site attachment is stored. `None` if the path would escape the demo directory or overwrite one of the demo's
+/// files.
 fn kept_as(folder: &DemoDir, name: &str) -> Option<PathBuf> {
     let path = Path::new(name);
     let inside = path.components().all(|part| matches!(part, Component::Normal(_)));

@@ -1,7 +1,7 @@
-//! People in town: customers who call the company, and are called by it. The exchange knows all of them as the far end
-//! of one trunk.
+//! The simulated PSTN: customers who call the company and receive its calls. To the PBX, they are all at the far end of
+//! one trunk.
 //!
-//! Their calls share one address. Each call has a line of its own, and there are a few at a time.
+//! All calls share one address. Each call has its own line, and only a few run concurrently.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::ops::Range;
@@ -23,13 +23,13 @@ use super::traffic::{PATIENCE, RINGING, pick_random, random_duration};
 /// The trunk of the sample site, and the address of its far end.
 const TRUNK: &str = "town";
 pub(super) const ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 121));
-/// People who call at the same time.
+/// Concurrent inbound callers.
 const CALLERS: u16 = 5;
-/// People who are called at the same time. Everybody else is busy.
+/// Maximum concurrent outbound calls answered. Further calls get a busy response.
 const CALLED_MAX: usize = 8;
-/// Time until the first one calls, and between the beginnings of two. By then the agents have signed in.
+/// Delay before the first call, and between the callers' first calls. It gives the agents time to sign in.
 const FIRST_CALL: Duration = Duration::from_secs(3);
-/// One of so many people is busy when the company calls.
+/// One in this many outbound calls gets a busy response.
 const BUSY: u32 = 6;
 /// Range in milliseconds of the pause between two calls.
 const PAUSE: Range<u64> = 10_000..50_000;
@@ -44,20 +44,19 @@ const FAX_DID: &str = "+493023125009";
 /// Forwards to `FAX_DID`, which the line cannot dial directly.
 pub(super) const FAX_LOOPBACK: &str = "+493023125254";
 
-/// The people of a town.
 #[derive(Debug)]
 pub(super) struct SimulatedPstn {
     numbers: Vec<String>,
-    /// The one who calls first, and always picks up.
+    /// The customer who calls first and always answers.
     first: Option<String>,
-    /// The numbers of the company.
+    /// The company's queue numbers.
     queues: Vec<String>,
     domain: String,
     servers: Vec<SocketAddr>,
 }
 
 impl SimulatedPstn {
-    /// The town of a site; `None` if the site has no trunk there, or nowhere to call.
+    /// Returns `None` if the site has no trunk for the simulated PSTN, or no service address.
     pub(super) fn for_site(site: &DemoSite, company: &Company, servers: &[SocketAddr]) -> Option<Self> {
         let trunk = site.read.site.trunks.get(&TrunkName::from(TRUNK))?;
         let mut sources = trunk.sources.iter();
@@ -100,7 +99,7 @@ impl SimulatedPstn {
         }
     }
 
-    /// Somebody calls the company, and after a pause somebody else.
+    /// Calls the company repeatedly, as a random customer each time.
     async fn call(self: Arc<Self>, phone: Phone, place: u16) {
         sleep(FIRST_CALL * u32::from(place + 1)).await;
         let mut first = self.first.clone().filter(|_| place == 0);
@@ -115,7 +114,7 @@ impl SimulatedPstn {
         }
     }
 
-    /// Gives the supervisor's voicemail and abandoned lists their first entries.
+    /// Seeds the supervisor's voicemail and abandoned-caller lists.
     async fn leave_voicemail_and_abandon(self: Arc<Self>, phone: Phone) {
         sleep(FIRST_CALL).await;
         let queue = self.queues.first().map_or("", String::as_str);
@@ -145,7 +144,7 @@ impl SimulatedPstn {
         }
         let number = number.filter(|number| self.numbers.contains(number));
         let Some(number) = number else {
-            // Emergency numbers are among them: nobody here could help.
+            // Unknown numbers get a 404, including emergency numbers, which the demo cannot serve.
             let unknown = invite.response(404);
             invite.reject(&unknown);
             return;
@@ -153,13 +152,13 @@ impl SimulatedPstn {
         if self.first.as_ref() != Some(&number) && rand::random_range(0..BUSY) == 0 {
             return reject_busy(invite);
         }
-        // Without a line the call is refused when it is dropped.
+        // If no line can be opened, dropping the INVITE rejects the call.
         if let Ok(mut line) = Line::from_phone(&phone, self.spec(number)).await {
             line.answer(invite, random_duration(RINGING), random_duration(PATIENCE)).await;
         }
     }
 
-    /// The line of somebody, towards any of the servers.
+    /// The line settings for a customer, with a random preferred server.
     fn spec(&self, number: String) -> LineSpec {
         let mut servers = self.servers.clone();
         let preferred = rand::random_range(0..servers.len().max(1));

@@ -1,9 +1,9 @@
-//! The phones of the demonstration, which keep it busy: some work as agents, the others call
-//! the queue and each other. With the sample site, customers outside call the queue instead.
+//! The simulated phones that generate the demo's traffic: some act as agents, and the others call the queue and each
+//! other. With the sample site, external customers call the queue instead.
 //!
-//! They are ordinary phones with addresses of their own, and know only the service addresses of
-//! the exchange. There are at most ten, each with one call at a time and pauses, and five customers
-//! who call. So they need little of one processor core.
+//! They are ordinary SIP phones with their own IP addresses, and know only the cluster's service addresses. There are
+//! at most ten, each with one call at a time and pauses in between, plus five calling customers, so they use a fraction
+//! of one core.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -22,31 +22,31 @@ use super::screen;
 use super::site::DemoSite;
 use super::town::SimulatedPstn;
 
-/// Extensions that the demonstration's phones use, if the site has them.
+/// Extensions that the simulated phones use, if the site has them.
 const PLAYED: Range<u16> = 1011..1021;
-/// Agents among them at most. With more, no caller would ever wait.
+/// Maximum simulated agents. With more, callers would never queue.
 const AGENTS_MAX: usize = 3;
 /// Phones that call each other while customers call the queue.
 const COLLEAGUES_MAX: usize = 3;
-/// Last part of the first phone's address, 127.0.0.111.
+/// The last octet of the first phone's address, 127.0.0.111.
 const FIRST_HOST: u8 = 111;
-/// Tones of the phones in hertz, a pentatonic scale.
+/// Each phone's tone in Hz, on a pentatonic scale.
 const TONES: [u16; 10] = [262, 294, 330, 392, 440, 523, 587, 659, 784, 880];
-/// Time between the starts of two phones, so that they do not all register at once.
+/// Delay between phone starts, so that they do not all register at once.
 const STAGGER: Duration = Duration::from_millis(250);
-/// Interval of registrations, much shorter than their lifetime.
+/// Well below the registration expiry.
 const REGISTER_EVERY: Duration = Duration::from_secs(45);
 const REGISTER_AGAIN: Duration = Duration::from_secs(2);
 /// An agent without a call for this long signs in again: an operator may have paused it.
 const IDLE_MAX: Duration = Duration::from_secs(90);
-/// Longest wait for the tone and end of a feature code.
+/// Timeout for a feature code call, including its confirmation tone.
 const CODE_MAX: Duration = Duration::from_secs(5);
-/// Ranges in milliseconds from which times are drawn.
+/// Ranges for random durations, in milliseconds.
 pub(super) const RINGING: Range<u64> = 800..2_500;
 const TALK: Range<u64> = 5_000..14_000;
 pub(super) const PATIENCE: Range<u64> = 25_000..60_000;
 const PAUSE: Range<u64> = 3_000..12_000;
-/// Time after which an agent without a call takes one from a list.
+/// Idle time after which an agent dials a campaign task.
 const LEISURE: Range<u64> = 20_000..60_000;
 
 /// The running phones. They stop when this is dropped.
@@ -64,8 +64,7 @@ enum Role {
 }
 
 impl Traffic {
-    /// Starts the phones for which the site has extensions. `apis` are the interfaces of the nodes, which the screens
-    /// of the agents use.
+    /// Starts a phone for each simulated extension that the site has. The agents' desktops use `apis`.
     pub(super) fn start(
         site: &DemoSite,
         phones: &BTreeMap<String, String>,
@@ -111,19 +110,18 @@ impl Traffic {
         Self { extensions: played(phones).collect(), _lines: lines }
     }
 
-    /// The extensions that are the demonstration's own.
+    /// The extensions in use by simulated phones.
     pub(super) fn extensions(&self) -> BTreeSet<String> {
         self.extensions.clone()
     }
 }
 
-/// The extensions for the phones of the demonstration.
 fn played(phones: &BTreeMap<String, String>) -> impl Iterator<Item = String> {
     let numbers = PLAYED.map(|number| number.to_string());
     numbers.filter(move |extension| phones.contains_key(extension))
 }
 
-/// Assigns a role to each extension. If customers call, nobody of the house calls the queue.
+/// Assigns a role to each extension. If external customers call the queue, internal phones do not.
 fn cast(site: &DemoSite, phones: &BTreeMap<String, String>, customers_call: bool) -> Vec<(String, Role)> {
     let agents = site.read.site.agents.iter();
     let staffed: BTreeMap<String, String> =
@@ -181,8 +179,8 @@ async fn live(spec: LineSpec, role: Role, clerk: Option<DemoDesk>) {
     }
 }
 
-/// An agent's phone: stays registered and signed in, and answers what is offered. With a clerk, the agent also writes
-/// down how the talks went, and calls customers from a list.
+/// Runs an agent's phone: stays registered and signed in, and answers offered calls. With a desk, the agent also
+/// submits wrap-ups and dials campaign tasks.
 async fn work(mut line: Line, agent: &str, clerk: Option<DemoDesk>) {
     let mut clock = Clock::new();
     let mut sign_in_at = Instant::now();
@@ -211,7 +209,7 @@ async fn work(mut line: Line, agent: &str, clerk: Option<DemoDesk>) {
     }
 }
 
-/// A caller's phone: calls the queue or a colleague, answers colleagues, pauses.
+/// Runs a caller's phone: calls the queue or a colleague, answers colleagues, and pauses in between.
 async fn call(mut line: Line, numbers: &[String], colleagues: &[String]) {
     let mut clock = Clock::new();
     let mut call_at = Instant::now() + random_duration(PAUSE);
@@ -235,7 +233,7 @@ async fn call(mut line: Line, numbers: &[String], colleagues: &[String]) {
     }
 }
 
-/// The time of a phone's next registration.
+/// A phone's registration state and refresh time.
 struct Clock {
     registered: bool,
     register_at: Instant,
@@ -261,7 +259,7 @@ impl Clock {
     }
 }
 
-/// A length of time, drawn from a range in milliseconds.
+/// A random duration from a range in milliseconds.
 pub(super) fn random_duration(range: Range<u64>) -> Duration {
     Duration::from_millis(rand::random_range(range))
 }

@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 use tokio_tungstenite::tungstenite::Message;
 
-/// The first callers get the agents first.
+/// Lets the first callers reach the agents before any chat does.
 const FIRST_VISIT: Duration = Duration::from_secs(15);
-/// A chat keeps its agent from calls, so visits are short and rare.
+/// A chat blocks its agent from calls, so chats are short and infrequent.
 const STAY: Duration = Duration::from_secs(45);
 const PAUSE: Duration = Duration::from_secs(90);
 const QUESTIONS: [(&str, &str); 3] = [
@@ -18,7 +18,7 @@ const QUESTIONS: [(&str, &str); 3] = [
     ("Jonas Keller", "When will I get the refund for my return?"),
 ];
 
-/// Visits the nodes at these base URLs in turn, for ever.
+/// Chats with the nodes at these base URLs in turn, indefinitely.
 pub(super) async fn run(nodes: Vec<String>) {
     sleep(FIRST_VISIT).await;
     for (node, question) in nodes.iter().cycle().zip(QUESTIONS.into_iter().cycle()) {

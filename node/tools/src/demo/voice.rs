@@ -1,7 +1,6 @@
-//! The audio of a demonstration's phone: one RTP socket, one tone, packets of 20 ms.
+//! The media of a simulated phone: one RTP socket that sends a tone in 20 ms packets.
 //!
-//! It sends what was agreed and discards what it receives (RFC 3550 §5.1, RFC 3551). The
-//! exchange itself does not use this.
+//! It sends the negotiated codec and discards incoming RTP (RFC 3550 §5.1, RFC 3551). The PBX itself does not use this.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -16,12 +15,12 @@ use tokio::task::JoinHandle;
 use tokio::time::MissedTickBehavior;
 
 const PACKET: Duration = Duration::from_millis(20);
-/// Samples of 8 kHz in a packet.
+/// Samples per packet at 8 kHz.
 const SAMPLES: usize = 160;
-/// Packets read for each one sent. The system drops the rest.
+/// Incoming packets drained per packet sent. The kernel drops the rest.
 const HEARD_MAX: usize = 8;
 
-/// The audio of a phone: its RTP socket and its tone.
+/// A phone's RTP socket and tone.
 #[derive(Debug)]
 pub(super) struct ToneSender {
     socket: Arc<UdpSocket>,
@@ -31,7 +30,7 @@ pub(super) struct ToneSender {
 }
 
 impl ToneSender {
-    /// Audio at any port of `ip`: a tone of `hz` with its third.
+    /// Binds an ephemeral port on `ip`. The tone is `hz` plus its major third.
     pub(super) async fn open(ip: IpAddr, hz: u16) -> std::io::Result<Self> {
         let socket = UdpSocket::bind((ip, 0)).await?;
         let address = socket.local_addr()?;
@@ -54,7 +53,7 @@ impl ToneSender {
         }
     }
 
-    /// Sends audio as agreed, from now on.
+    /// Starts sending audio with the negotiated parameters.
     pub(super) fn start(&mut self, agreed: &NegotiatedMedia) {
         self.stop();
         let remote = agreed.remote.filter(|_| agreed.direction.sends());

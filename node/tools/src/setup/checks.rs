@@ -1,6 +1,5 @@
-//! Checks of the machine before a node's first start. Only an address that the machine does not
-//! have is refused: the node would never start, and nobody would see it. Everything else the daemon
-//! reports itself, and it goes on once it has what it lacks.
+//! Preflight checks before a node's first start. Only a non-local address is fatal, since the node would never start
+//! and so could not report it. The daemon reports all other problems itself, and recovers once they are fixed.
 
 use std::net::{IpAddr, Ipv4Addr, TcpListener, UdpSocket};
 use std::path::Path;
@@ -21,7 +20,7 @@ enum Outcome {
     Fine,
     /// The node runs, but something will not work.
     Warning,
-    /// The node cannot run like this.
+    /// The node cannot run.
     Wrong,
 }
 
@@ -52,12 +51,12 @@ impl fmt::Display for Check {
     }
 }
 
-/// Makes every check and prints a line for each. `owner` is the user who will run the daemon, if not this one.
+/// Runs every check and prints a line for each. `owner` is the user that will run the daemon, if not the current one.
 ///
 /// # Errors
-/// [`code::BIND`] if the node's own address is not on this machine.
+/// [`code::BIND`] if the node's address is not local.
 pub fn run_all(config: &NodeConfig, owner: Option<Owner>) -> Result<(), OperatorError> {
-    // The rights of a service are those of its unit, not those of this process.
+    // A service's capabilities and limits come from its unit, not from this process.
     let unit = super::is_service(config).then(|| std::fs::read_to_string(super::UNIT).ok()).flatten();
     let own = config.listen.address;
     let address = address(own);
@@ -81,7 +80,7 @@ pub fn run_all(config: &NodeConfig, owner: Option<Owner>) -> Result<(), Operator
     Err(OperatorError::new(code::BIND, what, next))
 }
 
-/// Prints how far this clock is off the cluster's, if that would raise an alarm.
+/// Prints this host's clock offset from the cluster, if it would raise an alarm.
 pub fn warn_clock_offset(offset_ms: i64) {
     if offset_ms.unsigned_abs() > CLOCK_OFFSET_MAX_MS.unsigned_abs() {
         let off = clock_offset::describe_offset(offset_ms);
@@ -101,7 +100,7 @@ fn address(own: IpAddr) -> Check {
     }
 }
 
-/// The kernel knows whether its clock is synchronised, whatever program does that.
+/// Reads the kernel's synchronisation status, which works with any NTP client.
 fn clock() -> Check {
     const ASK: [&str; 5] = ["5", "timedatectl", "show", "--property=NTPSynchronized", "--value"];
     let asked = Command::new("timeout").args(ASK).output().ok();
@@ -119,10 +118,10 @@ fn clock() -> Check {
     }
 }
 
-/// Other programs must not have the ports. SIP is served on addresses that the machine does not
-/// have yet, so only a program that listens at all addresses is in the way there.
+/// Checks that the ports are free. SIP binds to service addresses that the host does not have yet, so only a wildcard
+/// listener conflicts with it.
 fn ports(config: &NodeConfig) -> Check {
-    /// No program uses this address on its own.
+    /// Nothing binds this address explicitly, so a conflict on it means a wildcard listener.
     const ANY: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 255, 255, 254));
     let listen = &config.listen;
     let tcp = [

@@ -1,4 +1,4 @@
-//! The node file that `init` and `join` write: every key, with its meaning.
+//! The node file that `init` and `join` write, with every key documented.
 
 use std::fs::File;
 use std::io::{self, BufRead, IsTerminal, Write};
@@ -11,28 +11,28 @@ use strowger_platform::networks;
 
 use super::SetupOptions;
 
-/// The file with the values that hold when a line is left out; `docs/reference/node-file.md` shows it.
+/// The template with all default values, as shown in `docs/reference/node-file.md`.
 const TEMPLATE: &str = include_str!("node.toml");
 
 const HEAD: &str = "# Node file for this host. The daemon reads it at startup.\n\n";
 
-/// Column of the comments.
+/// The column at which trailing comments start.
 const COMMENTS: usize = 29;
 
-/// The log of the package's service.
+/// The log file of the packaged service.
 const SERVICE_LOG: &str = "/var/log/strowger/strowgerd.log";
 
 pub struct NodeFile {
     pub config: NodeConfig,
-    /// True if this command has written it.
+    /// True if this command created the file.
     pub is_new: bool,
 }
 
 impl NodeFile {
-    /// Reads the node file; writes it if there is none.
+    /// Reads the node file, or creates it if it is missing.
     ///
     /// # Errors
-    /// The file cannot be read or written, or the machine's address is not known.
+    /// Fails if the file cannot be read or written, or the host's address cannot be determined.
     pub fn open(options: &SetupOptions) -> Result<Self, OperatorError> {
         let path = &options.config;
         if path.exists() {
@@ -50,7 +50,7 @@ impl NodeFile {
             let is_new = false;
             return Ok(Self { config, is_new });
         }
-        // Made first, because nobody should be asked for an address that cannot be written down.
+        // Created first, so that a write failure is reported before prompting for an address.
         let mut file = make(path).map_err(|error| write_error(path, &error))?;
         let config = fill(&mut file, options);
         if config.is_err() {
@@ -60,7 +60,7 @@ impl NodeFile {
         Ok(Self { config, is_new })
     }
 
-    /// Returns `done`. After a failure a new file is removed, so that the command can be repeated.
+    /// Passes `result` through. On error, a new file is removed so that the command can be repeated.
     pub fn remove_on_error<T>(&self, done: Result<T, OperatorError>) -> Result<T, OperatorError> {
         if done.is_err() && self.is_new {
             let _ = std::fs::remove_file(&self.config.file);
@@ -68,10 +68,10 @@ impl NodeFile {
         done
     }
 
-    /// Makes the node of a new file a witness.
+    /// Configures a new node file as a witness.
     ///
     /// # Errors
-    /// The file existed before without that setting, or cannot be written.
+    /// Fails if an existing file lacks that setting, or the file cannot be written.
     pub fn set_witness(&self) -> Result<(), OperatorError> {
         let file = &self.config.file;
         if self.is_new {
@@ -86,7 +86,7 @@ impl NodeFile {
         Err(OperatorError::new(code::USAGE, what, "set witness = true in [node]").at(file.display().to_string()))
     }
 
-    /// Writes the number of this node into a new file.
+    /// Writes the node id into a new file.
     pub fn set_number(&mut self, number: u64) -> Result<(), OperatorError> {
         if !self.is_new || self.config.id == number {
             return Ok(());
@@ -114,7 +114,7 @@ fn make(path: &Path) -> io::Result<File> {
         std::fs::create_dir_all(folder)?;
     }
     let file = File::create_new(path)?;
-    // The daemon's user reads it, whatever umask root has. It holds no secrets.
+    // The daemon's user must be able to read it regardless of root's umask. It holds no secrets.
     file.set_permissions(std::os::unix::fs::PermissionsExt::from_mode(0o644))?;
     Ok(file)
 }
@@ -124,7 +124,7 @@ fn fill(file: &mut File, options: &SetupOptions) -> Result<NodeConfig, OperatorE
     let address = options.address.map_or_else(own_address, Ok)?;
     let data = options.data.as_deref().map(std::path::absolute);
     let data = data.transpose().map_err(|error| write_error(path, &error))?;
-    // Everything in it will belong to the daemon's user.
+    // The directory must be empty, because its contents will be chowned to the daemon's user.
     if let Some(folder) = &data {
         let mut files = std::fs::read_dir(folder).into_iter().flatten().flatten();
         if files.any(|file| file.file_name() != "lost+found") {
@@ -141,8 +141,8 @@ fn fill(file: &mut File, options: &SetupOptions) -> Result<NodeConfig, OperatorE
     Ok(config)
 }
 
-/// The text of a new node file at `path`. The package's own has its data and log under `/var`, any
-/// other beside it.
+/// Renders a new node file at `path`. The packaged one keeps its data and log under `/var`; any other keeps them next
+/// to the file.
 fn text(path: &Path, address: IpAddr, data: Option<PathBuf>) -> String {
     let (usual, log) = if path == Path::new(NodeConfig::OF_SERVICE) {
         (NodeConfig::SERVICE_DATA, SERVICE_LOG)
@@ -156,7 +156,7 @@ fn text(path: &Path, address: IpAddr, data: Option<PathBuf>) -> String {
     format!("{HEAD}{}", set_key(&text, "file", &quoted(log)))
 }
 
-/// The text with another value for `key`. The comment behind it stays.
+/// Replaces the value of `key`, keeping its trailing comment.
 pub(super) fn set_key(text: &str, key: &str, value: &str) -> String {
     let lines = text.lines().map(|line| {
         let rest = line.strip_prefix(key).and_then(|rest| rest.strip_prefix(" = "));
@@ -175,8 +175,7 @@ pub(super) fn set_key(text: &str, key: &str, value: &str) -> String {
     lines.collect()
 }
 
-/// The address at which the other nodes reach this machine, if there is only one to choose.
-/// Otherwise somebody at the terminal is asked.
+/// Detects the address at which other nodes reach this host. Prompts on the terminal if there are several.
 fn own_address() -> Result<IpAddr, OperatorError> {
     let networks = networks::networks().into_iter();
     let own: Vec<IpAddr> = networks
@@ -201,8 +200,7 @@ fn own_address() -> Result<IpAddr, OperatorError> {
     }
 }
 
-/// The address from which this machine reaches the rest of the world. Connecting a UDP socket sends
-/// nothing.
+/// The source address of the default route. Connecting a UDP socket sends no packets.
 fn usual_address() -> Option<IpAddr> {
     let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).ok()?;
     socket.connect((Ipv4Addr::new(192, 0, 2, 1), 9)).ok()?;
@@ -213,7 +211,7 @@ fn ask(list: &str, usual: IpAddr) -> Result<IpAddr, OperatorError> {
     eprintln!("This host has the addresses {list}.");
     eprint!("Which one should other nodes connect to? [{usual}] ");
     let mut answer = String::new();
-    // A broken terminal answers nothing, which means the usual address.
+    // A read error leaves the answer empty, which selects the default.
     let _ = io::stdin().lock().read_line(&mut answer);
     match answer.trim() {
         "" => Ok(usual),

@@ -1,8 +1,8 @@
-//! `strowgerd init` and `strowgerd join`, from the operator's side: they write the node file if
-//! there is none, check the machine, and print the next command. `strowgerd move` changes it.
+//! The operator-facing side of `strowgerd init` and `strowgerd join`: they write the node file if it is missing, run
+//! preflight checks, and print the next command. `strowgerd move` edits the node file.
 //!
-//! [`strowger_platform::bootstrap`] makes the identity. A failed command leaves no new node file behind.
-//! Standard output has one line for scripts; the rest goes to standard error.
+//! [`strowger_platform::bootstrap`] creates the identity. A failed command leaves no new node file behind. Standard
+//! output has one machine-readable line; the rest goes to standard error.
 
 mod checks;
 mod file;
@@ -48,11 +48,10 @@ fn parse_zone(name: &str) -> Result<String, &'static str> {
     zone::is_valid_name(name).then(|| name.to_owned()).ok_or(zone::NAME_RULE)
 }
 
-/// Founds a cluster with the name `name`. This machine is its first node.
+/// Initialises a cluster called `name`, with this host as its first node.
 ///
 /// # Errors
-/// The node file, the data folder or the user cannot be used, or the machine does not have the
-/// node's own address.
+/// Fails if the node file, data directory or user is unusable, or the node's address is not local.
 pub fn init(options: &SetupOptions, name: &str) -> Result<(), OperatorError> {
     let file = NodeFile::open(options)?;
     let founded = Owner::for_daemon(&file.config, options.user.as_deref()).and_then(|owner| {
@@ -71,7 +70,7 @@ pub fn init(options: &SetupOptions, name: &str) -> Result<(), OperatorError> {
     Ok(())
 }
 
-/// Joins the cluster of `token`. A new node file gets the number that the cluster gives.
+/// Joins the cluster that issued `token`. A new node file gets the node id that the cluster assigns.
 pub fn join(options: &SetupOptions, token: &str, witness: bool) -> Result<(), OperatorError> {
     let mut file = NodeFile::open(options)?;
     if witness {
@@ -99,7 +98,7 @@ fn tell_next(config: &NodeConfig, identity: &Identity) {
     eprintln!("next: {}", next_command(config, is_service(config)));
 }
 
-/// True if the node file is that of the package's service, and systemd runs here.
+/// True if the node file belongs to the packaged service, and systemd is running.
 fn is_service(config: &NodeConfig) -> bool {
     config.is_packaged_service() && [UNIT, SYSTEMD].iter().all(|path| Path::new(path).exists())
 }
@@ -158,7 +157,7 @@ mod tests {
         let file = folder.path().join("node.toml");
         let elsewhere = SetupOptions { address: Some([203, 0, 113, 7].into()), ..options(&file) };
         let founding = init(&elsewhere, "lab").expect_err("it could not start");
-        // The token is not looked at, so that it can be used again.
+        // The address is checked first, so that the token is not consumed.
         let joining = join(&elsewhere, "not-a-token", false).expect_err("it could not start");
         for refused in [founding, joining] {
             assert_eq!(refused.code, "SW0107", "{refused}");

@@ -1,6 +1,5 @@
-//! `strowgerd move`: all machines of an exchange have got new addresses at once. Then each node
-//! knows only where the others were, and learns from its node file where they are. The same command
-//! writes that on every machine.
+//! `strowgerd move`: readdresses a cluster whose hosts have all changed IP address at once. Each node knows only its
+//! peers' old addresses, so it reads the new ones from its node file. The same command is run on every host.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -28,8 +27,8 @@ fn pair(text: &str) -> Result<(IpAddr, IpAddr), String> {
     pair.ok_or_else(|| "expected OLD=NEW, such as 192.0.2.11=198.51.100.11".to_owned())
 }
 
-/// The new addresses by the old ones. No address stands in two pairs: nodes look for a machine at the
-/// new address of the one that had its address before.
+/// Maps old addresses to new ones. No address may appear in two pairs: peers would remap a reused address and connect
+/// to the wrong host.
 fn by_old(pairs: &[(IpAddr, IpAddr)]) -> Result<BTreeMap<IpAddr, IpAddr>, OperatorError> {
     for (place, (old, new)) in pairs.iter().enumerate() {
         let mut earlier = pairs.iter().take(place).flat_map(|(old, new)| [old, new]);
@@ -42,22 +41,22 @@ fn by_old(pairs: &[(IpAddr, IpAddr)]) -> Result<BTreeMap<IpAddr, IpAddr>, Operat
     Ok(pairs.iter().copied().collect())
 }
 
-/// The new address of this node; `None` if these are the addresses of other machines.
+/// This node's new address; `None` if the map does not cover this host.
 fn new_address(before: &NodeConfig, moved: &BTreeMap<IpAddr, IpAddr>) -> Option<IpAddr> {
     let known = before.listen.address;
-    // The new address was wrong the last time. It may be the right one of another machine.
+    // A previous run set a wrong address, which may be another host's correct one.
     let corrected = || {
         let mut earlier = before.moved.iter().filter(|(_, new)| **new == known);
         earlier.find_map(|(old, _)| moved.get(old))
     };
-    // Somebody has written the address into the node file already.
+    // The node file already has the new address.
     let written = || moved.values().find(|new| **new == known);
     let new = moved.get(&known).or_else(corrected).or_else(written);
     new.copied()
 }
 
-/// These pairs and those of earlier commands. The other nodes know a machine by the address at which
-/// they last reached it, and that may be older than a wrong one that is put right now.
+/// Merges these pairs with those of earlier runs. Peers know a host by the address at which they last reached it, which
+/// may predate a wrong address that is now being corrected.
 fn with_earlier(before: &NodeConfig, moved: &BTreeMap<IpAddr, IpAddr>) -> BTreeMap<IpAddr, IpAddr> {
     let newest = |new: &IpAddr| moved.get(new).copied().unwrap_or(*new);
     let earlier = before.moved.iter().map(|(old, new)| (*old, newest(new)));
@@ -66,7 +65,7 @@ fn with_earlier(before: &NodeConfig, moved: &BTreeMap<IpAddr, IpAddr>) -> BTreeM
     all
 }
 
-/// A warning if this machine does not have its new address.
+/// Returns a warning if the new address is not local.
 fn absence(own: IpAddr) -> Option<String> {
     let warning = format!(
         "warning: {own} is not a local address, and the node cannot start without it; if it is \
@@ -75,11 +74,11 @@ fn absence(own: IpAddr) -> Option<String> {
     (!checks::is_local_address(own)).then_some(warning)
 }
 
-/// Writes this node's new address into its node file, and those of all machines.
+/// Writes this node's new address and the address map into its node file.
 ///
 /// # Errors
-/// The node file cannot be read or written, its address is none of the old ones, or an address stands
-/// in two pairs.
+/// Fails if the node file cannot be read or written, its address is not among the old ones, or an address appears in
+/// two pairs.
 pub fn relocate(options: &MoveOptions) -> Result<(), OperatorError> {
     let path = &options.config;
     let before = NodeConfig::load(path)?;
@@ -113,7 +112,7 @@ pub fn relocate(options: &MoveOptions) -> Result<(), OperatorError> {
     Ok(())
 }
 
-/// The text of a node file with another own address and these pairs.
+/// Rewrites a node file with a new listen address and these pairs.
 fn changed(text: &str, own: IpAddr, pairs: &str) -> String {
     let text = set_key(text, "address", &format!("\"{own}\""));
     if text.lines().any(|line| line.starts_with("moved = ")) {
@@ -160,7 +159,7 @@ mod tests {
         let text = "[node]\nid = 1\n\n[listen]\naddress = \"192.0.2.11\"\n";
         std::fs::write(&file, text).expect("written");
         for pairs in [
-            // One machine twice, one address for two, and one that another machine has left.
+            // A duplicate old address, a duplicate new address, and reuse of another host's old address.
             ["192.0.2.11=198.51.100.11", "192.0.2.11=198.51.100.12"],
             ["192.0.2.11=198.51.100.11", "192.0.2.12=198.51.100.11"],
             ["192.0.2.11=192.0.2.12", "192.0.2.12=192.0.2.13"],
@@ -176,7 +175,7 @@ mod tests {
         }
     }
 
-    /// The other nodes know this machine by its old address, whatever the mistake was.
+    /// Peers still know this host by its original address, whatever was mistyped.
     #[test]
     fn a_mistyped_address_may_stand_for_the_old_one() {
         let folder = tempfile::tempdir().expect("a folder");
@@ -188,7 +187,7 @@ mod tests {
             (["192.0.2.11=198.51.100.99", other], "198.51.100.99"),
             (["198.51.100.99=198.51.100.11", other], "198.51.100.11"),
             (["198.51.100.99=198.51.100.11", other], "198.51.100.11"),
-            // The addresses of two machines were mixed up, and are put right.
+            // Two hosts' addresses are swapped by mistake, then corrected.
             (["192.0.2.11=198.51.100.12", "192.0.2.12=198.51.100.11"], "198.51.100.12"),
             (["192.0.2.11=198.51.100.11", other], "198.51.100.11"),
         ] {

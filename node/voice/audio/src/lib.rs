@@ -1,4 +1,4 @@
-//! Stored audio: what calls play ([`speech`]), and what they leave behind ([`recording`]).
+//! Stored audio: prompts that calls play ([`speech`]) and recordings that they produce ([`recording`]).
 
 pub mod recording;
 pub mod speech;

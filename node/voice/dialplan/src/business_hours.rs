@@ -1,4 +1,4 @@
-//! When opening hours are open, with holidays and the changes of the clock.
+//! Computes open intervals from business hours, allowing for holidays and DST transitions.
 
 use jiff::civil::Date;
 use jiff::tz::{Offset, TimeZone};
@@ -8,7 +8,7 @@ use strowger_model::pbx::business_hours::{Day, HoursSpec, OpenTimes, Span};
 use strowger_model::site::Site;
 use strowger_model::time::TimeMs;
 
-/// The spans of a day, and whether it is a holiday.
+/// The open spans of a date, and whether it is a holiday.
 pub fn spans_of(spec: &HoursSpec, date: Date) -> (&[Span], bool) {
     if let Some(spans) = spec.holidays.get(&day(date)) {
         return (spans, true);
@@ -18,11 +18,11 @@ pub fn spans_of(spec: &HoursSpec, date: Date) -> (&[Span], bool) {
     (spans, false)
 }
 
-/// The open times of a site's hours, for the days around `now`.
+/// The open intervals of each of a site's schedules, for the days around `now`.
 pub fn open_times(site: &Site, now: TimeMs) -> Vec<OpenTimes> {
     let now = now.timestamp().unwrap_or(Timestamp::MAX);
     let day = SignedDuration::from_hours(24);
-    // Begin one day earlier, so that a span that is open now has its true beginning.
+    // Start a day earlier, so that a span that is currently open has its real start time.
     let begin = now.checked_sub(day).unwrap_or(Timestamp::MIN);
     let end = now.checked_add(day * HOURS_AHEAD_DAYS);
     let end = end.unwrap_or(Timestamp::MAX);
@@ -34,7 +34,7 @@ pub fn open_times(site: &Site, now: TimeMs) -> Vec<OpenTimes> {
     site.hours.iter().map(of).collect()
 }
 
-/// The open times on one day of the zone.
+/// The open intervals on one local date.
 pub fn open_times_on(spec: &HoursSpec, date: Date) -> Vec<(TimeMs, TimeMs)> {
     let zone = zone(spec);
     let midnight = |date: Date| {
@@ -48,7 +48,7 @@ pub fn open_times_on(spec: &HoursSpec, date: Date) -> Vec<(TimeMs, TimeMs)> {
 }
 
 pub fn zone(spec: &HoursSpec) -> TimeZone {
-    // The name was checked when the site was read.
+    // The name was validated when the site was loaded.
     TimeZone::get(&spec.timezone).unwrap_or(TimeZone::UTC)
 }
 
@@ -56,8 +56,7 @@ fn time(at: Timestamp) -> TimeMs {
     TimeMs(u64::try_from(at.as_millisecond()).unwrap_or(0))
 }
 
-/// The open times between two instants: worked out for each period without a change of the
-/// clock, and then joined.
+/// The open intervals between two instants, computed for each period of constant UTC offset and then merged.
 fn between(spec: &HoursSpec, begin: Timestamp, end: Timestamp) -> Vec<(TimeMs, TimeMs)> {
     let zone = zone(spec);
     let changes = zone.following(begin).map(|change| change.timestamp());
@@ -92,7 +91,7 @@ fn between(spec: &HoursSpec, begin: Timestamp, end: Timestamp) -> Vec<(TimeMs, T
     open.map(|(from, to)| (time(from), time(to))).collect()
 }
 
-/// The instant of a minute of a day while the zone is `offset` from UTC.
+/// The instant of a minute of the day at the given UTC offset.
 fn instant(offset: Offset, date: Date, minute: u16) -> Option<Timestamp> {
     let midnight = offset.to_timestamp(date.at(0, 0, 0, 0)).ok()?;
     let minutes = SignedDuration::from_mins(i64::from(minute));

@@ -1,8 +1,8 @@
-//! Look-ups that every call needs, prepared once for each version of a site: which number of
-//! the site was dialled, and which fixed devices have an address.
+//! Per-call lookups, indexed once per site version: which of the site's numbers was dialled, and which static devices
+//! are at an address.
 //!
-//! A site writes each number in one way; people and carriers dial it in five. The state machine
-//! compares texts only, so commands are proposed with the number as the site writes it.
+//! A site configures each number in one format, but users and carriers dial it in many. The state machine only compares
+//! strings, so commands are proposed with the number as configured.
 
 use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
@@ -24,9 +24,9 @@ use crate::numbering::{self, Subscriber};
 /// The directory of one version of a site.
 #[derive(Debug, Default)]
 pub struct Directory {
-    /// Numbers and extensions as the site writes them, by their international form.
+    /// Numbers and extensions as configured, by E.164 number.
     written: HashMap<E164, String>,
-    /// Extensions with a fixed contact, and its port, by its address.
+    /// Extensions with a static contact and its port, by IP address.
     devices: HashMap<IpAddr, Vec<(Extension, u16)>>,
 }
 
@@ -56,8 +56,8 @@ impl Directory {
         self.devices.get(&address).map(Vec::as_slice).unwrap_or_default()
     }
 
-    /// The dialled number as the site writes it. If the site has no such number, as it was dialled.
-    /// Behind the code of a forward stands another number, which is treated in the same way.
+    /// The dialled number as configured in the site, or as dialled if the site has no such number. The destination
+    /// after a call-forwarding code is resolved the same way.
     pub fn resolve(&self, site: &Site, dialled: &Subscriber) -> String {
         let dialled = &ended(site, dialled);
         if let Some(number) = site.codes.parse_follow_me(&dialled.text)
@@ -76,7 +76,7 @@ impl Directory {
         }
     }
 
-    /// The same for a caller who may not call outside: a number that the site lacks stays as it was dialled.
+    /// Like `resolve`, for a caller who may not dial out: an unknown number is left as dialled.
     pub fn resolve_internal(&self, site: &Site, dialled: &Subscriber) -> String {
         let own = self.own(site, &ended(site, dialled));
         own.unwrap_or_else(|digits| digits)
@@ -102,10 +102,10 @@ impl Directory {
             .unwrap_or(digits)
     }
 
-    /// The dialled number as the site writes it, or a text that is no number at all.
+    /// The dialled number as configured, or the text unchanged if it is not a number.
     ///
     /// # Errors
-    /// The plain digits of a number that the site lacks.
+    /// The bare digits, if the site has no such number.
     fn own(&self, site: &Site, dialled: &Subscriber) -> Result<String, String> {
         let text = &dialled.text;
         if is_here(site, text) {
@@ -117,7 +117,7 @@ impl Directory {
         if is_here(site, &digits) {
             return Ok(digits);
         }
-        // A number of the site comes first, even if the digits could also mean a number outside.
+        // The site's own numbers take precedence, even if the digits could also be an external number.
         let bare = digits.trim_start_matches('+').trim_start_matches("00");
         let readings = [outside(site, dialled, &digits), E164::from_digits(bare)];
         let mut own = readings.iter().flatten();
@@ -126,7 +126,7 @@ impl Directory {
     }
 }
 
-/// The dialled text without the `#` with which phones end it, unless the site has a number with it.
+/// Strips the `#` that phones send to end dialling, unless it is part of one of the site's numbers.
 fn ended(site: &Site, dialled: &Subscriber) -> Subscriber {
     let text = dialled.text.as_str();
     let has_it = site.numbers.contains_key(text) || site.extensions.contains_key(&Extension::from(text));
@@ -134,14 +134,14 @@ fn ended(site: &Site, dialled: &Subscriber) -> Subscriber {
     Subscriber { text: text.to_owned(), in_context: dialled.in_context }
 }
 
-/// The dialled number with its country code.
+/// The dialled number in E.164 format.
 fn outside(site: &Site, dialled: &Subscriber, digits: &str) -> Option<E164> {
     let number = dialled.in_context;
     number.or_else(|| numbering::e164(&site.numbering, digits))
 }
 
-/// Extensions and numbers of the site that trunks put digits before, with the number that far ends
-/// are shown for each. Calls to that number are for it.
+/// Extensions and site numbers to which a trunk prepends digits, each with the resulting caller ID. Calls to that
+/// caller ID reach them.
 fn shown(site: &Site) -> impl Iterator<Item = (&str, E164)> {
     let puts_before = |trunk: &&TrunkSpec| match &trunk.caller_id {
         CallerId::Own { prepend, .. } => !prepend.is_empty(),
@@ -160,28 +160,26 @@ fn shown(site: &Site) -> impl Iterator<Item = (&str, E164)> {
     })
 }
 
-/// True for a number at which callers from outside reach this site.
+/// True if external callers reach this site at `number`.
 pub fn is_own_number(site: &Site, number: E164) -> bool {
     let numbers = site.numbers.keys();
     let mut numbers = numbers.filter_map(|text| numbering::own_number(&site.numbering, text));
     numbers.any(|own| own == number) || shown(site).any(|(_, own)| own == number)
 }
 
-/// The number with its country code that a text of this site or of a call record means; `None`
-/// for a short extension and for what is no number.
+/// The E.164 number for a string from the site or a CDR; `None` for a short extension or a non-number.
 pub fn to_e164(site: &Site, text: &str) -> Option<E164> {
     if site.numbers.contains_key(text) {
         return numbering::own_number(&site.numbering, text);
     }
-    // Short extensions are dialled as they are. With the area code in front they would be the
-    // number of another subscriber.
+    // Short extensions are never expanded: with the area code they would be another subscriber's number.
     let is_short = text.len() < DIGITS_MIN;
     let is_extension = is_short && site.extensions.contains_key(&Extension::from(text));
     numbering::e164(&site.numbering, text).filter(|_| !is_extension)
 }
 
-/// True if the site has exactly this text as a number or extension. An emergency number such as 116117 is no
-/// local number of the company either, and behind a prefix no number outside that wants a digit for a line.
+/// True if `text` is exactly one of the site's numbers or extensions. Emergency numbers such as 116117 count too, so
+/// that they are neither expanded to a local number nor given an outside-line prefix.
 fn is_here(site: &Site, text: &str) -> bool {
     emergency_service(site, text).is_some()
         || site.extensions.contains_key(&Extension::from(text))
@@ -191,10 +189,10 @@ fn is_here(site: &Site, text: &str) -> bool {
         || FeatureCode::for_site(site, text).is_some()
 }
 
-/// The dialled number in international form, if the caller has dialled one outside. Where a number
-/// of the site leads is not the caller's choice.
+/// The dialled number in E.164 format, if the caller dialled an external number directly. The target of a site number
+/// is not the caller's choice.
 pub fn called_e164(site: &Site, from: &Caller, dialled: &str) -> Option<E164> {
-    // Opening hours play no part: only numbers of the site have some.
+    // Business hours are irrelevant: only site numbers have them.
     match route(site, |_| true, from, dialled) {
         Destination::Trunk { to, number } if to == dialled => numbering::e164(&site.numbering, &number),
         Destination::Trunk { .. }
@@ -211,8 +209,8 @@ pub fn called_e164(site: &Site, from: &Caller, dialled: &str) -> Option<E164> {
     }
 }
 
-/// The numbers outside of the extension from which somebody calls: a customer there is found by them. They are the
-/// extension itself, where it is one, the number that the site gives it, and those that trunks make of it.
+/// The external numbers of the calling extension, used to look up a customer there: the extension itself if it is a
+/// full number, its configured caller ID, and the numbers that trunks derive from it.
 pub fn external_numbers(site: &Site, from: &Caller) -> Vec<E164> {
     let Some(extension) = &from.extension else {
         return Vec::new();
@@ -233,7 +231,7 @@ pub fn external_numbers(site: &Site, from: &Caller) -> Vec<E164> {
     numbers
 }
 
-/// A number outside as a route takes it, however it is written here. `None` if no route does.
+/// Converts an external number in any format to one that matches a route. `None` if no route matches.
 pub fn routable_number(site: &Site, text: &str) -> Option<String> {
     let digits = numbering::strip_separators(text)?;
     let number = numbering::e164(&site.numbering, &digits);
@@ -244,8 +242,8 @@ pub fn routable_number(site: &Site, text: &str) -> Option<String> {
     }
 }
 
-/// How to dial an outside number so that a route takes it: as it was dialled, in another form
-/// that is usual in the country, or with the digit in front that gets an outside line.
+/// A dial string for an external number that matches a route: as dialled, in another national format, or with the
+/// outside-line access code prepended.
 fn way_out_to(site: &Site, by: Option<&Extension>, digits: &str, number: E164) -> Option<String> {
     if outbound_route_for(site, by, digits).is_some() {
         return Some(digits.to_owned());
@@ -263,7 +261,7 @@ fn way_out_to(site: &Site, by: Option<&Extension>, digits: &str, number: E164) -
         })
 }
 
-/// The directory of the site in force, stored until another site is applied.
+/// The active site's directory, cached until another site is applied.
 #[derive(Debug, Default)]
 pub struct DirectoryCache(Mutex<Option<(Arc<Site>, Arc<Directory>)>>);
 
@@ -364,8 +362,7 @@ auth = "ip"
                 assert_eq!(found(&site, way), own, "{way}");
             }
         }
-        // A short extension is not completed to a number of the town, and an unknown name stays as
-        // it is.
+        // A short extension is not expanded to a local number, and an unknown name is left unchanged.
         assert_eq!(found(&site, "+493010001"), "+493010001");
         assert_eq!(found(&site, "nobody"), "nobody");
     }
@@ -471,7 +468,7 @@ auth = "ip"
         let dialled = Subscriber::from_uri(&uri).expect("a number");
         let by_carrier = Directory::from_site(&nine).resolve_internal(&nine, &dialled);
         assert_eq!(by_carrier, "+4930555001", "nobody outside dials the 9");
-        // A wrongly dialled extension does not become a call outside.
+        // A misdialled extension does not become an outbound call.
         assert_eq!(found(&nine, "100234"), "100234");
     }
 

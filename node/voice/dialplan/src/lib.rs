@@ -1,4 +1,4 @@
-//! Number normalisation, the directory of a site, and business hours.
+//! Number normalisation, the site directory, and business hours.
 
 pub mod business_hours;
 pub mod directory;

@@ -1,9 +1,7 @@
-//! Turns dialled and written numbers into international form (ITU-T E.164), by the rules of the
-//! tenant's country.
+//! Normalises dialled and configured numbers to ITU-T E.164, by the dialling rules of the tenant's country.
 //!
-//! This happens before a command is proposed, so the state machine sees only the result. Four keys
-//! of the site say how to read digits. How long local numbers are is known by country
-//! ([`countries`]).
+//! This happens before a command is proposed, so the state machine sees only the result. Four site settings define the
+//! rules, and [`countries`] supplies the lengths of local numbers.
 
 use strowger_model::countries::{self, Country, LocalNumberLength};
 use strowger_model::number::E164;
@@ -11,17 +9,15 @@ use strowger_model::pbx::dial_pattern::DialPattern;
 use strowger_model::site::{DialFormat, Numbering, RouteSpec, Site, TrunkSpec};
 use strowger_sip::message::Uri;
 
-/// A national number with at most this many digits is a local one that needs the area code, in a country
-/// that [`countries`] does not know, or in which area codes are always dialled. Mobile numbers, which
-/// have no area code, have more.
+/// Maximum length of a local number, which needs the area code, in a country that is not in [`countries`] or always
+/// dials area codes. Mobile numbers have no area code and are longer.
 const LOCAL_DIGITS_MAX: usize = 8;
 
-/// Fewer digits are an extension or a service number such as 110.
+/// Anything shorter is an extension or a service number such as 110.
 const LOCAL_DIGITS_MIN: usize = 5;
 
-/// In countries whose national numbers need no prefix, a number may also be written with the
-/// country code and no prefix. A national number has at least this many digits there, unless
-/// [`countries`] knows how many it has.
+/// Minimum length of a national number, unless [`countries`] specifies it. In countries without a trunk prefix, this
+/// distinguishes a national number from one that starts with a bare country code.
 const NATIONAL_DIGITS_MIN: usize = 10;
 
 /// The user part of a URI as a telephone subscriber (RFC 3966, RFC 3261 §19.1.6).
@@ -29,7 +25,7 @@ const NATIONAL_DIGITS_MIN: usize = 10;
 pub struct Subscriber {
     /// The number as written, without parameters.
     pub text: String,
-    /// The number completed by the country or area code in its `phone-context`.
+    /// The number expanded with the country or area code from its `phone-context`.
     pub in_context: Option<E164>,
 }
 
@@ -38,7 +34,7 @@ impl Subscriber {
         Self { text, in_context: None }
     }
 
-    /// Reads the user part of a URI; `None` if there is none.
+    /// Parses the user part of a URI; `None` if there is none.
     pub fn from_uri(uri: &Uri) -> Option<Self> {
         let user = uri.user.as_deref().filter(|user| !user.is_empty())?;
         let (head, within) = user.split_once(';').unwrap_or((user, ""));
@@ -50,7 +46,7 @@ impl Subscriber {
         let is_phone = uri.param("user").flatten();
         let is_phone = is_phone.is_some_and(|kind| kind.eq_ignore_ascii_case("phone"));
         if !within.is_empty() && !is_phone && !is_number(&text) {
-            // Other names may contain a semicolon.
+            // A non-numeric user name may contain a semicolon.
             return text_of(user).map(Self::without_context);
         }
         // In a tel: URI the parameters are stored with the URI, not with the user part.
@@ -63,14 +59,14 @@ impl Subscriber {
         Some(Self { text, in_context })
     }
 
-    /// The number, in international form if that is known.
+    /// The number, in E.164 format if known.
     pub fn number(self) -> String {
         let complete = self.in_context.map(|number| number.to_string());
         complete.unwrap_or(self.text)
     }
 }
 
-/// A local number completed by the code in its context. The context may also be a domain.
+/// Expands a local number with the prefix in its `phone-context`; `None` if the context is a domain.
 fn joined(context: &str, text: &str) -> Option<E164> {
     let code = strip_separators(context).filter(|code| code.starts_with('+'))?;
     let digits = strip_separators(text).filter(|digits| !digits.starts_with('+'))?;
@@ -79,13 +75,13 @@ fn joined(context: &str, text: &str) -> Option<E164> {
     format!("{code}{digits}").parse().ok()
 }
 
-/// True for digits, with or without the usual separators.
+/// True for digits, with or without visual separators.
 pub fn is_number(text: &str) -> bool {
     strip_separators(text).is_some_and(|digits| digits.len() > usize::from(digits.starts_with('+')))
 }
 
-/// True if the number itself shows that it is outside the exchange: it begins with `+`, a
-/// prefix, or the country code.
+/// True if the number is unambiguously external: it starts with `+`, a trunk or international prefix, or the country
+/// code.
 pub fn is_fully_qualified(numbering: &Numbering, text: &str) -> bool {
     let Some(digits) = strip_separators(text) else {
         return false;
@@ -97,7 +93,7 @@ pub fn is_fully_qualified(numbering: &Numbering, text: &str) -> bool {
         || has_country(numbering, &digits)
 }
 
-/// The forms in which a number can be dialled in the tenant's country, the most usual first.
+/// The formats in which a number can be dialled from the tenant's country, most common first.
 pub fn dial_formats(numbering: &Numbering, number: E164) -> Vec<String> {
     let complete = number.to_string();
     let digits = complete.trim_start_matches('+').to_owned();
@@ -113,8 +109,7 @@ pub fn dial_formats(numbering: &Numbering, number: E164) -> Vec<String> {
     std::iter::once(complete).chain(ways.into_iter().flatten()).collect()
 }
 
-/// A number as the carrier of a trunk is told it. Emergency numbers stay as they are, and so do the
-/// extensions of another exchange.
+/// Formats a called number for a trunk. Emergency numbers and the extensions of a remote PBX are not reformatted.
 pub fn format_for_trunk(site: &Site, trunk: &TrunkSpec, number: &str) -> String {
     if site.emergency.contains(number) {
         return number.to_owned();
@@ -127,8 +122,8 @@ pub fn format_for_trunk(site: &Site, trunk: &TrunkSpec, number: &str) -> String 
     format!("{}{number}", trunk.dial_prefix)
 }
 
-/// The number of a caller as the carrier of a trunk is told it: in the form of the numbers that are called there, however
-/// the site writes it. Extensions, and short numbers of which nobody can tell the area, stay as they are.
+/// Formats a caller ID like the trunk's called numbers, however it is configured. Extensions and short numbers with an
+/// unknown area are left unchanged.
 pub fn format_caller_id(site: &Site, trunk: &TrunkSpec, number: &str) -> String {
     let is_short = number.len() < strowger_model::number::DIGITS_MIN;
     if is_short && !is_fully_qualified(&site.numbering, number) {
@@ -137,8 +132,7 @@ pub fn format_caller_id(site: &Site, trunk: &TrunkSpec, number: &str) -> String 
     written_as(&site.numbering, trunk.dial_as, number)
 }
 
-/// True for a short number that is dialled without a digit for an outside line: one that the exchange
-/// behind the trunk has itself.
+/// True for a short number dialled without an access code: an extension of the PBX behind the trunk.
 fn is_beyond(site: &Site, trunk: &TrunkSpec, number: &str) -> bool {
     let leads_there = |route: &RouteSpec| {
         let mut ways = route.trunks.iter();
@@ -153,33 +147,32 @@ fn is_beyond(site: &Site, trunk: &TrunkSpec, number: &str) -> bool {
         && whole.any(|route| route.matches(number) && leads_there(route))
 }
 
-/// A dialled number in this form. Numbers of services stay as they are.
+/// Converts a dialled number to `format`. Service numbers are left unchanged.
 fn written_as(numbering: &Numbering, form: DialFormat, text: &str) -> String {
     let number = strip_separators(text).and_then(|digits| outside(numbering, &digits));
     let form = match (form, number) {
         (DialFormat::AsDialled, _) | (_, None) => None,
         (DialFormat::E164, Some(number)) => Some(number.to_string()),
         (DialFormat::E164NoPlus, Some(number)) => Some(number.to_string().replace('+', "")),
-        // After the complete form, the one that is dialled inside the country, or abroad.
+        // The second format is the national one, or the international prefix for a foreign number.
         (DialFormat::National, Some(number)) => dial_formats(numbering, number).into_iter().nth(1),
     };
     form.unwrap_or_else(|| text.to_owned())
 }
 
-/// The country of the tenant, if it is known how people dial there.
+/// The tenant's country, if its dialling rules are known.
 fn country_of(numbering: &Numbering) -> Option<&'static Country> {
     countries::by_code(&numbering.country)
 }
 
-/// False if people of the country dial numbers of their own area without its code, and the site does not
-/// say which area that is.
+/// False if the country allows local dialling without the area code, and the site does not configure its area.
 pub fn is_area_known(numbering: &Numbering) -> bool {
     let dialled = country_of(numbering).map(|country| country.dialled);
     !numbering.area.is_empty() || !matches!(dialled, Some(LocalNumberLength::Local { .. }))
 }
 
-/// The international form of a number that was dialled outside. `None` for that of a service, such as
-/// 116117, and for a local number while the site does not name its area.
+/// The E.164 form of a dialled external number. `None` for a service number such as 116117, and for a local number if
+/// the site has no area code.
 fn outside(numbering: &Numbering, digits: &str) -> Option<E164> {
     if is_fully_qualified(numbering, digits) {
         return e164(numbering, digits);
@@ -193,16 +186,15 @@ fn outside(numbering: &Numbering, digits: &str) -> Option<E164> {
     let lacks_area = is_local && numbering.area.is_empty();
     let services = country.map(|country| country.services);
     let mut services = services.unwrap_or_default().iter();
-    // Area codes may begin with the same digits, but numbers with one are longer.
+    // An area code may start with the same digits, but then the number is longer.
     let is_service = digits.len() <= LOCAL_DIGITS_MAX && services.any(|begins| digits.starts_with(begins));
     let is_outside = digits.len() >= shortest && !is_service && !lacks_area;
     is_outside.then(|| own_number(numbering, digits)).flatten()
 }
 
-/// True for digits that begin with the country code, without any prefix. In countries where
-/// national numbers need a prefix, digits without one that are too long for a local number must
-/// begin with the country code. Exception: countries with a code of one digit, whose area codes
-/// may begin with the same digit.
+/// True if the digits start with a bare country code. Where national numbers need a trunk prefix, unprefixed digits
+/// that are too long for a local number must start with the country code. One-digit country codes are the exception,
+/// since area codes may start with the same digit.
 fn has_country(numbering: &Numbering, digits: &str) -> bool {
     let Numbering { country, trunk_prefix, .. } = numbering;
     let told = !trunk_prefix.is_empty() && country.len() > 1 && digits.len() > LOCAL_DIGITS_MAX;
@@ -213,7 +205,7 @@ fn has_country(numbering: &Numbering, digits: &str) -> bool {
     !country.is_empty() && digits.starts_with(country.as_str()) && (told || long)
 }
 
-/// A number of the tenant's country as it should be written, for messages that say so.
+/// A well-formed example number for the tenant's country, for error messages.
 pub fn example(numbering: &Numbering) -> String {
     match numbering.country.as_str() {
         "" | "86" => "+861062345678".to_owned(),
@@ -221,7 +213,7 @@ pub fn example(numbering: &Numbering) -> String {
     }
 }
 
-/// The international form of `text`; `None` if it is not a number.
+/// Normalises `text` to E.164; `None` if it is not a number.
 pub fn e164(numbering: &Numbering, text: &str) -> Option<E164> {
     let digits = strip_separators(text)?;
     if let Some(international) = digits.strip_prefix('+') {
@@ -252,8 +244,8 @@ pub fn e164(numbering: &Numbering, text: &str) -> Option<E164> {
     E164::from_digits(&format!("{country}{digits}"))
 }
 
-/// The number that `text` means where it is written in the site as a number of the company: also
-/// one of a few digits is a local number then, because the site has said so.
+/// Like [`e164`], for one of the company's own numbers in the site file. Even a very short one is treated as a local
+/// number, because the site declares it.
 pub fn own_number(numbering: &Numbering, text: &str) -> Option<E164> {
     let Numbering { country, area, .. } = numbering;
     let local = || {
@@ -264,8 +256,8 @@ pub fn own_number(numbering: &Numbering, text: &str) -> Option<E164> {
     e164(numbering, text).or_else(local)
 }
 
-/// A dialled number or code of ours without the `#` with which many phones end it. Codes for a carrier, such as
-/// `0*21*555001#` behind the digit for a line, keep it: they mean nothing without it.
+/// Strips the `#` that many phones append to a number or feature code. Carrier service codes, such as `0*21*555001#`
+/// after the access code, need it and are left unchanged.
 pub fn strip_terminator(dialled: &str) -> &str {
     let is_ours = |rest: &&str| {
         let number = rest.strip_prefix('*').unwrap_or(rest);
@@ -294,7 +286,7 @@ pub fn strip_separators(text: &str) -> Option<String> {
     Some(plain).filter(|plain| plain.len() <= 32)
 }
 
-/// Full-width digits and signs, as Chinese documents contain them, in their usual form.
+/// Maps full-width digits and punctuation, common in Chinese documents, to ASCII.
 pub(crate) fn to_half_width(letter: char) -> char {
     match letter {
         '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(letter) - 0xfee0).unwrap_or(letter),
@@ -377,7 +369,7 @@ mod tests {
 
     #[test]
     fn local_numbers_of_each_country_get_their_area_code() {
-        // Country, area code, what is dialled, and what a carrier is told.
+        // Country, area code, dialled digits, and the number sent to the carrier.
         for (country, area, dialled, sent) in [
             ("49", "30", "123450", "+4930123450"),
             ("49", "30", "12345", "+493012345"),
@@ -411,7 +403,7 @@ mod tests {
 
     #[test]
     fn country_code_is_known_without_a_plus() {
-        // In these countries nothing is dialled before national numbers. Some of them begin like the code.
+        // These countries have no trunk prefix, and some national numbers start like the country code.
         for (country, written, number) in [
             ("45", "32123456", "+4532123456"),
             ("45", "4532123456", "+4532123456"),
@@ -483,7 +475,7 @@ mod tests {
             let read = e164(&berlin, way).map(|read| read.to_string());
             assert_eq!(read.as_deref(), Some("+4930123450"), "{way}");
         }
-        // Italian numbers need no prefix: this is a mobile of ten digits.
+        // Italy has no trunk prefix: this is a ten-digit mobile number.
         let rome = rules("39", "", "", "00");
         let mobile = e164(&rome, "3912345678").map(|read| read.to_string());
         assert_eq!(mobile.as_deref(), Some("+393912345678"));

@@ -1,4 +1,4 @@
-//! The far ends of legs, in words.
+//! Display labels for the far ends of legs.
 
 use strowger_model::call::LegRole;
 

@@ -1,8 +1,7 @@
-//! Parses and validates phone numbers as people write them, for imports and edits.
+//! Parses and validates free-form phone numbers, for imports and edits.
 //!
-//! Live calls use [`numbering::e164`], which does not validate. Parsing starts from its result, so
-//! that a stored number matches its caller ID. Only lengths are enforced: ranges are allocated
-//! faster than the metadata is updated.
+//! Live calls use [`numbering::e164`], which does not validate. Parsing starts from its result, so that a stored number
+//! matches its caller ID. Only lengths are enforced: ranges are allocated faster than the metadata is updated.
 
 mod metadata;
 mod plan;
@@ -19,7 +18,7 @@ pub use self::plan::{Plan, plans};
 pub use self::repair::{corrections, malformed_ranges};
 use crate::numbering;
 
-/// Ample for a number with a label and an extension; longer text is rejected unread.
+/// Ample for a number with a label and an extension; longer text is rejected without parsing.
 const TEXT_BYTES_MAX: usize = 256;
 /// More digits after a number are a second number, not an extension.
 const EXTENSION_DIGITS_MAX: usize = 6;

@@ -6,8 +6,8 @@ use strowger_model::time::TimeMs;
 
 use crate::business_hours::open_times_on;
 
-/// The starts of a local day's slots. They follow each other from every opening, and end by closing time or midnight.
-/// All have the same real length, so a day with a DST change can have more or fewer.
+/// The start times of a local day's slots. Slots run back to back from each opening time, and end by closing time or
+/// midnight. All have the same duration, so a day with a DST change can have more or fewer.
 pub fn slots_on(hours: &HoursSpec, date: Date, length_ms: u64) -> Vec<TimeMs> {
     open_times_on(hours, date)
         .into_iter()

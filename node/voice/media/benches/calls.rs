@@ -1,11 +1,9 @@
-//! The cost of calls with sound: relayed, recorded, between codecs, with three who talk, and with a caller in a
-//! menu; and the gaps in what the phones hear.
+//! CPU cost and audio gaps per call type: relayed, recorded, transcoded, three-way conference and IVR.
 //!
-//! All sorts of calls take turns for some rounds, so that a change of the machine's speed meets each
-//! of them. Where Debian's `rtpengine` is installed, it relays the same calls in the same rounds.
-//! There are 200 callers in menus at once, or as many as `STROWGER_BENCH_CALLS` says. Talks are never more than 100
-//! at once, so that the usual limit of open files is enough for them. Without the argument `--bench`, as when tests
-//! are run, there is one short round.
+//! The cases are interleaved over several rounds, so that drift in machine speed affects all of them. If Debian's
+//! `rtpengine` is installed, it relays the same calls in the same rounds. The IVR case runs 200 concurrent callers, or
+//! `STROWGER_BENCH_CALLS`. The others are capped at 100 concurrent calls to stay within the default open file limit.
+//! Without `--bench`, as under `cargo test`, there is one short round.
 //!
 //! `WORK=costs` or `WORK=admission` runs one of the two parts, and `SCALE` sets their duration.
 
@@ -30,19 +28,19 @@ use strowger_media::{
 use strowger_tests::bench::{self, median};
 
 const SERVICE: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 77, 2));
-/// Packets of speech that each phone sends over and over.
+/// Length of each phone's speech loop, in packets.
 const PACKETS: u64 = 500;
-/// Talks at once, at most.
+/// Maximum concurrent calls, except for IVR.
 const TALKS_MAX: u64 = 100;
-/// Between two transcoded calls; a multiple of the packet time.
+/// Interval between transcoded call arrivals; a multiple of the packet time.
 const ARRIVAL_INTERVAL: Duration = Duration::from_millis(60);
-/// In this time every caller in a menu has pressed a key at least.
+/// Every IVR caller sends at least one DTMF digit in this period.
 const KEYS_PRESSED: Duration = Duration::from_secs(4);
 
-/// The packets of a phone, by its codec.
+/// A phone's encoded speech packets, by codec.
 type Sounds = HashMap<Codec, Arc<[Vec<u8>]>>;
 
-/// A sort of call in our engine.
+/// A call type to benchmark.
 struct Case {
     name: &'static str,
     codecs: &'static [Codec],
@@ -50,7 +48,7 @@ struct Case {
 }
 
 impl Case {
-    /// True for a caller who hears a menu and presses keys.
+    /// True for an IVR caller, who receives prompts and sends DTMF.
     fn is_menu(&self) -> bool {
         self.codecs.len() == 1
     }
@@ -63,13 +61,13 @@ impl Case {
         }
     }
 
-    /// The number of such calls at once, if so many are wanted.
+    /// The number of concurrent calls, given the requested number.
     fn at_once(&self, calls: u64) -> u64 {
         if self.is_menu() { calls } else { calls.min(TALKS_MAX) }
     }
 }
 
-/// The first one is what the others are compared with.
+/// The first case is the baseline.
 static CASES: [Case; 8] = [
     Case { name: "relayed, G.711", codecs: &[Codec::Pcmu, Codec::Pcmu], connect: bridge },
     Case { name: "relayed, G.722", codecs: &[Codec::G722, Codec::G722], connect: bridge },
@@ -100,7 +98,7 @@ fn play_menu(engine: &Engine, leg: LegKey) -> Result<(), MediaError> {
     engine.play(leg, Arc::clone(&MENU), Repeat::Loop, PlayToken(1))
 }
 
-/// Begins the menu anew with each key that a caller presses. Returns how many keys that were.
+/// Restarts the menu on each DTMF digit. The thread returns the number of digits.
 fn answer_keys(engine: &Engine, events: EventReceiver) -> JoinHandle<u64> {
     let engine = engine.clone();
     std::thread::spawn(move || {
@@ -116,12 +114,12 @@ fn answer_keys(engine: &Engine, events: EventReceiver) -> JoinHandle<u64> {
     })
 }
 
-/// The needs of a sort of call, round by round.
+/// A call type's results across all rounds.
 #[derive(Default)]
 struct Costs {
-    /// Percent of a core for each call.
+    /// Percent of a core per call, for each round.
     percent: Vec<f64>,
-    /// The most calls that admission control refused in a round.
+    /// The highest number of calls that admission control refused in a round.
     refused: u64,
     lost: u64,
     gaps: u64,
@@ -174,7 +172,7 @@ fn compare_costs(sounds: &Sounds, rounds: u32, time: Duration, calls: u64) {
     print(&costs, other, calls, rounds);
 }
 
-/// Prints the table. `other` is the version of rtpengine, if that was measured too.
+/// Prints the table. `rtpengine_version` is set if rtpengine was measured too.
 fn print(costs: &[Costs], other: Option<String>, calls: u64, rounds: u32) {
     let gap = GAP.as_millis();
     println!(
@@ -204,7 +202,7 @@ fn print(costs: &[Costs], other: Option<String>, calls: u64, rounds: u32) {
     }
 }
 
-/// Packets of speech for every codec.
+/// Encodes the speech loop with every codec.
 fn sounds() -> Sounds {
     let speech = Says::Speech(voice::announcements());
     let packets = |codec| -> Arc<[Vec<u8>]> {
@@ -219,7 +217,7 @@ fn sounds() -> Sounds {
     codecs.map(|codec| (codec, packets(codec))).collect()
 }
 
-/// Percent of a core for a call of ours, what its phones have missed, and the calls refused.
+/// Measures our engine: percent of a core per call, packet loss, and refused calls.
 fn ours(case: &Case, sounds: &Sounds, calls: u64, time: Duration) -> ((f64, Missed), u64) {
     let (engine, events) = Engine::start(EngineConfig::default()).expect("starts");
     let keys = answer_keys(&engine, events);
@@ -275,7 +273,7 @@ fn open_legs(
     codecs.iter().map(open).collect()
 }
 
-/// Percent of a core for a call that rtpengine relays, and what its phones have missed.
+/// Measures rtpengine: percent of a core per relayed call, and packet loss.
 fn theirs(sounds: &Sounds, calls: u64, time: Duration) -> (f64, Missed) {
     let mut engine = Rtpengine::start();
     let phones = Phones::new();
@@ -285,7 +283,7 @@ fn theirs(sounds: &Sounds, calls: u64, time: Duration) -> (f64, Missed) {
     measure(phones, &lines, calls, time, || engine.used())
 }
 
-/// Lets the phones talk, and measures meanwhile.
+/// Sends audio from all phones and measures CPU use after a warm-up.
 fn measure(
     mut phones: Phones,
     lines: &[Line],

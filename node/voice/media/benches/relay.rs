@@ -1,9 +1,8 @@
-//! Processor time of a media worker per relayed or mixed packet, over real sockets.
+//! Media worker CPU time per relayed or mixed packet, over real sockets.
 //!
-//! Calls of two legs run through one worker, fifty packets a second each way. Only the worker
-//! thread is measured, system calls included; the phones are other threads of this program.
-//! `STROWGER_BENCH_CALLS` (200) and `STROWGER_BENCH_SECONDS` (10) may be set. Without the
-//! argument `--bench`, as when tests are run, the program makes one short trial run only.
+//! Two-leg calls run through one worker at 50 packets per second each way. Only the worker thread is measured,
+//! including system calls; the phones run on other threads. Tunable with `STROWGER_BENCH_CALLS` (200) and
+//! `STROWGER_BENCH_SECONDS` (10). Without `--bench`, as under `cargo test`, it only does a short smoke run.
 
 #[allow(dead_code, reason = "the other bench shows gaps too")]
 mod load;
@@ -40,7 +39,7 @@ fn main() {
     }
 }
 
-/// Each of the two receives the other through a jitter buffer and the mixer.
+/// Connects the legs through jitter buffers and the mixer.
 fn mix(engine: &Engine, a: LegKey, b: LegKey) -> Result<(), MediaError> {
     engine.mix(a, &[b])?;
     engine.mix(b, &[a])

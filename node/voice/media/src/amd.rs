@@ -1,7 +1,7 @@
 //! Answering-machine detection (AMD) from the cadence of a greeting: a person says a few words and waits, while a
 //! machine keeps talking or beeps.
 //!
-//! A person taken for a machine gets a silent call, so silence and steady noise never count as a machine.
+//! A person misclassified as a machine gets a silent call, so silence and steady noise never count as a machine.
 
 use std::collections::VecDeque;
 use std::f32::consts::TAU;
@@ -22,7 +22,7 @@ const TIMEOUT: usize = 100;
 const BEEP: usize = 8;
 /// The silence that ends a greeting without a beep: 2.5 s.
 const GREETING_END: usize = 125;
-/// Levels kept: both timeouts.
+/// Level history length, covering both timeouts.
 const HISTORY: usize = 2 * TIMEOUT + WORD;
 /// The RMS level below which nothing is speech: −50 dBov.
 const SPEECH_LEVEL: f32 = 100.0;
@@ -97,8 +97,8 @@ impl AmdDetector {
         self.tone.is_some_and(|(_, frames)| frames >= BEEP)
     }
 
-    /// The onset and end of speech, which is 6 dB above the quietest tenth of the frames. The whole history is
-    /// judged again, because the noise level may only show after the first word.
+    /// The onset and end of speech, defined as 6 dB above the tenth percentile of frame levels. The whole history is
+    /// re-evaluated, because the noise floor may only be measurable after the first word.
     fn speech_span(&mut self) -> Option<(usize, usize)> {
         self.sorted.clear();
         self.sorted.extend(self.levels.iter().copied().filter(|level| *level >= IDLE_LEVEL));

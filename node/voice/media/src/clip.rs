@@ -1,7 +1,7 @@
-//! Sound ready to be played: 8 kHz mono PCM, encoded as G.711 when first needed.
+//! Playable audio: 8 kHz mono PCM, lazily encoded as G.711.
 //!
-//! A clip is immutable and shared; a thousand legs playing the same music hold it once. For a leg
-//! with G.722 or Opus it is encoded frame by frame, because each frame there depends on those before.
+//! A clip is immutable and shared between legs. G.722 and Opus are stateful, so they are encoded per leg, frame by
+//! frame.
 
 use std::sync::OnceLock;
 
@@ -10,7 +10,7 @@ use crate::decode::{self, ClipError};
 use crate::g711::{self, Law};
 use crate::wav;
 
-/// Samples per second of everything the engine plays.
+/// The engine's internal sample rate, in Hz.
 pub const SAMPLE_RATE: u32 = 8_000;
 
 pub struct Clip {
@@ -45,13 +45,12 @@ impl Clip {
         Self::from_file(bytes)
     }
 
-    /// The clip as a WAV file, 8 kHz mono with 16 bits. To read that takes much less time than a
-    /// compressed file.
+    /// Encodes the clip as 16-bit 8 kHz mono WAV, which loads much faster than a compressed file.
     pub fn to_wav(&self) -> Vec<u8> {
         wav::write(&self.pcm)
     }
 
-    /// Sound made elsewhere, 8 kHz mono. An empty clip is allowed and ends at once.
+    /// Wraps 8 kHz mono samples. An empty clip is valid and ends immediately.
     pub fn from_pcm(pcm: Vec<i16>) -> Self {
         Self { pcm: pcm.into_boxed_slice(), pcmu: OnceLock::new(), pcma: OnceLock::new() }
     }
@@ -66,15 +65,14 @@ impl Clip {
         samples.saturating_mul(1_000) / u64::from(SAMPLE_RATE)
     }
 
-    /// The clip as G.711, one byte per sample; encoded on the first call. Called by the thread that
-    /// commands playing, because a long clip takes milliseconds.
+    /// The clip as G.711, encoded on first use. Call it from the thread that requests playback: a long clip takes
+    /// milliseconds.
     pub fn encoded(&self, law: Law) -> &[u8] {
         self.cell(law).get_or_init(|| self.pcm.iter().map(|sample| g711::encode(law, *sample)).collect())
     }
 
-    /// Writes one frame of the clip, from sample `at`, into `out`; returns the number of bytes.
-    /// It never encodes the whole clip: when a leg has just changed its codec, its worker encodes
-    /// frame by frame.
+    /// Writes the frame starting at sample `at` into `out` and returns its length. Never encodes the whole clip: after
+    /// a codec change, the worker encodes frame by frame.
     pub(crate) fn write_frame(&self, encoder: &mut Encoder, at: usize, out: &mut [u8]) -> usize {
         let law = Law::from_codec(encoder.codec());
         match law.and_then(|law| self.cell(law).get()) {

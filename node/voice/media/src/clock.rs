@@ -1,27 +1,26 @@
-//! RTP timestamps and lengths of telephone events that count 48,000 steps a second, as with Opus
-//! (RFC 7587 §4.1). The engine counts 8,000 in all it does.
+//! Converts RTP timestamps and telephone-event durations between a 48 kHz clock (Opus, RFC 7587 §4.1) and the engine's
+//! 8 kHz clock.
 //!
-//! Our own timestamps need no state on their way out: six times the engine's, also over the wrap.
+//! Outbound timestamps need no state: multiplying by six also works across wraparound.
 
 use crate::clip::SAMPLE_RATE;
 
-/// Steps of a clock for each of the engine's.
+/// Ticks of `clock_rate` per engine tick.
 pub(crate) const fn rate_ratio(clock_rate: u32) -> u32 {
     clock_rate / SAMPLE_RATE
 }
 
-/// The timestamps of one far end, in the engine's steps.
+/// Converts one far end's timestamps to the engine's clock.
 #[derive(Debug, Default)]
 pub(crate) struct RtpClock {
-    /// The last timestamp, rounded down to one of the engine's steps.
+    /// The last timestamp, rounded down to a whole engine tick.
     theirs: u32,
-    /// The same in the engine's steps.
+    /// The same timestamp in engine ticks.
     ours: u32,
 }
 
 impl RtpClock {
-    /// A timestamp of the far end in the engine's steps. The difference between any two stays what it
-    /// is, also over the wrap.
+    /// Converts a timestamp to engine ticks, preserving intervals even across wraparound.
     pub(crate) fn normalise(&mut self, clock_rate: u32, timestamp: u32) -> u32 {
         let steps = rate_ratio(clock_rate);
         if steps <= 1 {
@@ -29,15 +28,15 @@ impl RtpClock {
         }
         let ahead = i64::from(timestamp.wrapping_sub(self.theirs) as i32);
         let passed = ahead.div_euclid(i64::from(steps));
-        // Timestamps wrap by definition, so only the lower bits count.
+        // Timestamps wrap, so truncation is intended.
         self.ours = self.ours.wrapping_add(passed as u32);
         self.theirs = self.theirs.wrapping_add((passed * i64::from(steps)) as u32);
         self.ours
     }
 }
 
-/// Changes the length in the payload of a telephone event (RFC 4733 §2.3) from one clock rate to
-/// another. With 48,000 steps a second it ends at 1.4 seconds, however long a key is pressed.
+/// Converts the duration field of a telephone event (RFC 4733 §2.3) between clock rates. At 48 kHz it saturates at 1.4
+/// seconds.
 pub(crate) fn convert_event(payload: &mut [u8], from: u32, to: u32) {
     let (from, to) = (rate_ratio(from).max(1), rate_ratio(to).max(1));
     if from == to {
@@ -58,7 +57,7 @@ mod tests {
         let mut clock = RtpClock::default();
         let start = u32::MAX - 5_000;
         let first = clock.normalise(48_000, start);
-        // The third packet was overtaken by the second one.
+        // Packets 2 and 3 are reordered.
         for packet in [1, 3, 2, 4, 500, 100_000, 100_001] {
             let read = clock.normalise(48_000, start.wrapping_add(960 * packet));
             assert_eq!(read.wrapping_sub(first), 160 * packet, "{packet}");

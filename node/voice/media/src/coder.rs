@@ -1,9 +1,8 @@
-//! Between samples and the bytes of packets, for every codec.
+//! Encodes and decodes RTP payloads for all codecs.
 //!
-//! The engine's own sound has 8,000 samples a second. G.711 and G.722 have a byte for each of them:
-//! G.722 has two samples in it, of which the engine makes one or takes one. Opus codes a packet as a
-//! whole: its encoder keeps the samples of a frame until [`Encoder::finish`]. So frames are filled in
-//! the same way for all codecs, and nothing but this module knows which one a leg has.
+//! Internal audio is 8 kHz. G.711 and G.722 use one byte per internal sample; G.722 is resampled to and from 16 kHz.
+//! Opus encodes whole packets, so its encoder buffers samples until [`Encoder::finish`]. Callers therefore fill frames
+//! the same way for every codec.
 
 use crate::g711::{self, Law};
 use crate::g722;
@@ -18,7 +17,7 @@ pub(crate) struct Encoder {
     wide: g722::Encoder,
     doubler: Upsampler,
     opus: Option<Box<opus::Encoder>>,
-    /// Samples between two codecs.
+    /// Scratch buffer for transcoding.
     sound: Vec<i16>,
 }
 
@@ -43,7 +42,7 @@ impl Encoder {
         }
     }
 
-    /// The next sample as a byte. With Opus the byte means nothing before [`Encoder::finish`].
+    /// Encodes one sample. With Opus the result is a placeholder until [`Encoder::finish`].
     pub(crate) fn encode(&mut self, sample: i16) -> u8 {
         match self.codec {
             Codec::Pcmu => g711::encode(Law::Mu, sample),
@@ -69,7 +68,7 @@ impl Encoder {
         self.finish(frame)
     }
 
-    /// Makes a packet of a frame that is full. Returns how many of the frame's bytes it has.
+    /// Finalises a full frame in place and returns the payload length.
     pub(crate) fn finish(&mut self, frame: &mut [u8]) -> usize {
         match &mut self.opus {
             Some(opus) => opus.finish(frame),
@@ -77,15 +76,15 @@ impl Encoder {
         }
     }
 
-    /// Drops a frame that is not sent.
+    /// Discards a frame that will not be sent.
     pub(crate) fn discard(&mut self) {
         if let Some(opus) = &mut self.opus {
             opus.clear();
         }
     }
 
-    /// Writes the sound of a packet to `to` (as far as both go), in the codec of this leg. Returns the
-    /// number of bytes. `decoder` has read the packets before it, if they had another codec.
+    /// Copies or transcodes a payload into `to`, truncating it if needed, and returns the length. `decoder` holds the
+    /// source stream's state for transcoding.
     pub(crate) fn relay(&mut self, codec: Codec, from: &[u8], to: &mut [u8], decoder: &mut Decoder) -> usize {
         if codec == self.codec {
             return copy_payload(from, to);
@@ -101,7 +100,7 @@ impl Encoder {
         length
     }
 
-    /// The same for a lost packet, whose sound `next` repeats in Opus.
+    /// Like [`Encoder::relay`] for a lost packet, recovered from the Opus FEC data in `next`.
     pub(crate) fn relay_fec(&mut self, next: &[u8], to: &mut [u8], decoder: &mut Decoder) -> usize {
         let mut sound = std::mem::take(&mut self.sound);
         decoder.decode_fec(next, &mut sound);
@@ -138,11 +137,11 @@ impl Decoder {
         }
     }
 
-    /// Reads the samples of a packet. Packets before it may have had another codec.
+    /// Decodes a payload, resetting the decoder if the codec has changed.
     pub(crate) fn decode(&mut self, codec: Codec, payload: &[u8], sound: &mut Vec<i16>) {
         self.change_to(codec);
         sound.clear();
-        // Memory is allocated for the first packet only.
+        // Allocates only for the first packet.
         sound.reserve(limits::DATAGRAM_MAX);
         match codec {
             Codec::Pcmu => sound.extend(payload.iter().map(|byte| g711::decode(Law::Mu, *byte))),
@@ -169,7 +168,7 @@ impl Decoder {
         sound.extend(payload.iter().map(|byte| self.wide.decode_lower(*byte)));
     }
 
-    /// Makes the samples of a lost packet from the one behind it, which has Opus.
+    /// Recovers a lost packet from the Opus FEC data in the next one.
     pub(crate) fn decode_fec(&mut self, next: &[u8], sound: &mut Vec<i16>) {
         self.change_to(Codec::Opus);
         sound.clear();
@@ -204,7 +203,7 @@ impl Decoder {
     }
 }
 
-/// Samples of a packet: how long its sound lasts. 0 for one that cannot be Opus.
+/// The duration of a payload in samples; 0 for invalid Opus.
 pub(crate) fn sample_count(codec: Codec, payload: &[u8]) -> usize {
     match codec {
         Codec::Pcmu | Codec::Pcma | Codec::G722 => payload.len(),
@@ -225,7 +224,7 @@ mod tests {
     use super::*;
     use std::f64::consts::TAU;
 
-    /// The amplitude of what a sound has of a frequency.
+    /// The amplitude of one frequency component.
     fn amplitude(sound: &[i16], hz: f64) -> f64 {
         let (mut re, mut im) = (0.0, 0.0);
         for (n, sample) in sound.iter().enumerate() {

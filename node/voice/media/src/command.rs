@@ -1,4 +1,4 @@
-//! Commands from the engine to a worker. Commands for one leg are carried out in order.
+//! Commands from the engine to a worker. Commands for one leg execute in order.
 
 use std::cell::Cell;
 use std::os::unix::net::UnixDatagram;
@@ -22,22 +22,22 @@ use crate::webrtc::WebRtcParams;
 pub(crate) enum Command {
     /// Take over a new leg, or one that another worker released.
     Adopt(Box<Leg>),
-    /// Give the leg away, so that it can join the worker of the leg it is bridged to.
+    /// Release the leg, so that it can move to its bridge peer's worker.
     Release(LegKey, Sender<Box<Leg>>),
     Configure(LegKey, LegMedia),
-    /// Encrypt from now on with these keys, or not at all.
+    /// Set or clear the SRTP session.
     Protect(LegKey, Option<Box<SrtpSession>>),
-    /// How far the encrypted streams of a far end had counted before the leg came here.
+    /// Restore the far end's SRTP rollover counters from before the leg moved to this node.
     Recall(LegKey, Vec<Rollover>),
-    /// The far end is a browser.
+    /// The far end is a WebRTC browser.
     Browser(LegKey, Box<WebRtcParams>),
-    /// Both legs are with this worker.
+    /// Both legs must be on this worker.
     Bridge(LegKey, LegKey),
-    /// End the bridge of a leg, both ways, and the mix it receives.
+    /// Remove the leg's bridge in both directions, and its mix.
     Unbridge(LegKey),
-    /// Send a mix to the leg instead of what it received.
+    /// Replace the leg's current audio source with a mix.
     Mix(LegKey, Mix),
-    /// Keep the audio of a leg for mixes.
+    /// Buffer the leg's audio for mixes.
     KeepAudio(LegKey, Box<JitterBuffer>),
     Record(LegKey, Box<Track>),
     Play(LegKey, Playback),
@@ -46,7 +46,7 @@ pub(crate) enum Command {
     Stream(LegKey, Option<Box<Duplex>>),
     Ringback(LegKey, Ringback),
     SendDigit(LegKey, Digit, u32),
-    /// Says whether the far end may dial codes of the exchange during a talk.
+    /// Set whether the far end may dial in-call feature codes.
     HoldCodes(LegKey, bool),
     Amd(LegKey, AmdPhase),
     Close(LegKey),
@@ -79,9 +79,9 @@ pub fn batch_commands<T>(work: impl FnOnce() -> T) -> T {
 }
 
 impl Command {
-    /// True if nobody hears the difference when a worker that has legs is not woken for this command. It looks for
-    /// commands before it reads or sends a packet, and at least once in each slow round. The sound of a new leg
-    /// begins with a command that wakes it. This does not hold while the kernel sends packets for the worker.
+    /// True if a worker that has legs need not be woken for this command, because the delay is inaudible. A worker
+    /// drains its commands before it reads or sends a packet, and at least once per housekeeping pass; a new leg's
+    /// audio starts with a command that does wake it. Does not apply while the kernel relays packets for the worker.
     pub(crate) fn is_deferrable(&self) -> bool {
         match self {
             Self::Adopt(_)

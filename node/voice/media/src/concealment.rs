@@ -1,6 +1,6 @@
 //! Writes decoded audio into a ring, with packet loss concealment (PLC), comfort noise and time stretching.
 //!
-//! PLC repeats the last pitch period and fades it out. Audio that arrives after all overwrites it. Lengths are samples.
+//! PLC repeats the last pitch period and fades it out; late audio overwrites it. Lengths are in samples.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -9,23 +9,23 @@ use crate::mix::limit_sample;
 use crate::noise::{NoiseGenerator, NoiseParams};
 use crate::ring::AudioRing;
 
-/// Largest sample of a quiet packet.
+/// Peak amplitude of a quiet packet.
 const QUIET: u16 = 400;
-/// Sound that does not follow the sound before it fades in (4 ms).
+/// Fade-in after a discontinuity (4 ms).
 pub(crate) const FADE_IN: i64 = 32;
-/// Length of the sound behind the last packet (40 ms), and of its first part, which is not faded.
+/// Length of the concealment after the last packet (40 ms), and of its initial unfaded part.
 const TAIL: i64 = 320;
 const TAIL_FULL: i64 = 80;
-/// In a pause there is noise for so long ahead (100 ms): more follows every 50 ms.
+/// Comfort noise is generated this far ahead (100 ms) and topped up every 50 ms.
 const NOISE_AHEAD: i64 = 800;
-/// Listeners may still take sound that is so old (200 ms): the recorder does.
+/// How far a reader, such as the recorder, may lag (200 ms).
 const TAKEN_LATE: i64 = 1_600;
-/// The period of a voice, or a multiple of it, from 67 to 200 Hz.
+/// Search range for the pitch period or a multiple of it: 67 to 200 Hz.
 const PERIOD_MIN: usize = 40;
 const PERIOD_MAX: usize = 120;
-/// The last samples, which are compared with earlier ones to find the period.
+/// The window matched against earlier audio to find the pitch period.
 const COMPARED: usize = 80;
-/// Samples needed to find it.
+/// History needed for the pitch search.
 const PAST: usize = PERIOD_MAX + COMPARED;
 
 /// The only writer of a ring.
@@ -96,8 +96,8 @@ impl RingWriter {
         ring.set_end(end + TAIL);
     }
 
-    /// Nobody speaks at the far end: makes the noise of this background for a moment ahead. It fades in
-    /// behind the last packet, and the next one overwrites it.
+    /// Generates comfort noise a little ahead of `now` during silence suppression. It fades in after the last packet
+    /// and is overwritten by the next.
     pub(crate) fn fill_comfort_noise(&mut self, background: NoiseParams, now: Instant) {
         self.conceal();
         let ring = &self.ring;
@@ -121,7 +121,7 @@ impl RingWriter {
     }
 }
 
-/// The distance at which the last samples are most like earlier ones.
+/// The lag at which the latest samples best match earlier ones.
 fn period_of(past: &[i16; PAST]) -> usize {
     let last = &past[PAST - COMPARED..];
     let difference = |period: &usize| -> u32 {
@@ -133,9 +133,9 @@ fn period_of(past: &[i16; PAST]) -> usize {
     periods.min_by_key(difference).unwrap_or(PERIOD_MIN)
 }
 
-/// The sound of a packet in so many samples, a few more or less than it has.
+/// Stretches a packet to a slightly different length by linear interpolation.
 fn stretch(sound: &[i16], wanted: usize) -> impl Iterator<Item = i16> {
-    // Places within the packet have sixteen bits behind the point.
+    // Positions are fixed-point with 16 fractional bits.
     let step = (sound.len() << 16) / wanted.max(1);
     let sample = move |at: usize| {
         let sample = sound.get(at).or(sound.last());
@@ -145,7 +145,7 @@ fn stretch(sound: &[i16], wanted: usize) -> impl Iterator<Item = i16> {
         let at = n * step;
         let (before, after) = (sample(at >> 16), sample((at >> 16) + 1));
         let part = i32::from((at >> 8) as u8);
-        // Between two samples, so the cast cannot cut.
+        // The result lies between two samples, so the cast cannot truncate.
         (before + (((after - before) * part) >> 8)) as i16
     })
 }

@@ -29,7 +29,7 @@ pub(crate) struct Continuity {
 }
 
 impl Continuity {
-    /// Notes a packet. True if it begins a new stream.
+    /// Records a packet. True if it starts a new stream.
     pub(crate) fn detect_restart(&mut self, packet: &Packet<'_>, is_audio: bool) -> bool {
         let step = packet.sequence.wrapping_sub(self.highest) as i16;
         let is_restart = self.ssrc != Some(packet.ssrc)

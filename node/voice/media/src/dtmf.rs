@@ -1,7 +1,6 @@
-//! Telephone events (RFC 4733): one digit is reported for each key press received, and digits are
-//! sent frame by frame.
+//! Telephone events (RFC 4733): reports one digit per received key press, and sends digits frame by frame.
 //!
-//! The sender only says what the next frame is; sequence number and timestamp come from the outgoing stream.
+//! The sender only produces payloads; the outgoing stream supplies sequence numbers and timestamps.
 
 mod receiver;
 
@@ -13,7 +12,7 @@ use crate::types::Digit;
 
 /// Timestamp units per millisecond of `telephone-event/8000`.
 const UNITS_PER_MS: u32 = 8;
-/// Power of events we send, in −dBm0 (RFC 4733 §2.3.4); the usual value.
+/// Power level of outbound events, in −dBm0 (RFC 4733 §2.3.4); the customary value.
 const VOLUME: u8 = 10;
 /// The end of an event is sent three times (RFC 4733 §2.5.1.4).
 const ENDS: u8 = 3;
@@ -22,7 +21,7 @@ const ENDS: u8 = 3;
 pub(crate) struct DigitSender {
     waiting: VecDeque<(Digit, u32)>,
     present: Option<Sending>,
-    /// Samples of silence still to be kept after the last digit.
+    /// Remaining inter-digit pause, in samples.
     pause: u32,
 }
 
@@ -30,7 +29,7 @@ pub(crate) struct DigitSender {
 struct Sending {
     digit: Digit,
     total: u32,
-    /// The length reported so far, and the samples since the press began.
+    /// The duration reported so far, and the samples since the digit started.
     length: u32,
     span: u32,
     ends: u8,
@@ -40,9 +39,9 @@ struct Sending {
 pub(crate) enum DtmfFrame {
     Event {
         payload: [u8; 4],
-        /// Samples since the press began, this frame included.
+        /// Samples since the digit started, including this frame.
         span: u32,
-        /// A new press: takes a new timestamp and the marker.
+        /// Starts a digit: needs a new timestamp and the marker bit.
         first: bool,
     },
     /// Silence between digits.
@@ -50,7 +49,7 @@ pub(crate) enum DtmfFrame {
 }
 
 impl DigitSender {
-    /// Adds a digit; false when too many are waiting.
+    /// Queues a digit; false if the queue is full.
     pub(crate) fn push(&mut self, digit: Digit, ms: u32) -> bool {
         if self.waiting.len() >= limits::DIGIT_QUEUE {
             return false;
@@ -99,7 +98,7 @@ mod tests {
     use crate::rtp::Packet;
     use std::time::{Duration, Instant};
 
-    /// Receives a packet whose sequence number and marker tell nothing.
+    /// Feeds an event packet with a constant sequence number and no marker.
     fn note(
         receiver: &mut DigitReceiver,
         ssrc: u32,

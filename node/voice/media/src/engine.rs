@@ -1,10 +1,8 @@
-//! The handle that signalling holds: commands to legs, and the directory that says which worker
-//! serves which leg.
+//! The engine handle used by signalling: leg commands, and the directory that maps legs to workers.
 //!
-//! Methods return at once, with three exceptions that wait for a worker's round (one to five
-//! milliseconds): `stats`, a `bridge` that must move a leg to another worker, and commands that
-//! set the state of a leg while its worker's queue is full. The directory's lock keeps commands
-//! in order; workers never take it.
+//! Methods return immediately, except three cases that wait for a worker round (one to five milliseconds): `stats`, a
+//! `bridge` that must move a leg to another worker, and state-changing commands while the worker's queue is full. The
+//! directory lock orders commands; workers never take it.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
@@ -44,15 +42,14 @@ use crate::types::{
 use crate::webrtc::WebRtcParams;
 use crate::worker::{self, WorkerTotals};
 
-/// The RTP engine. Clones share it; it stops with [`Engine::stop`] or the last clone.
+/// A shared handle to the RTP engine, which stops on [`Engine::stop`] or when the last clone is dropped.
 #[derive(Clone)]
 pub struct Engine {
     inner: Arc<Inner>,
 }
 
 struct Inner {
-    /// The time from which sound counts, if a test keeps the time. Otherwise the sound of each
-    /// source counts from its own beginning.
+    /// The origin of virtual time in tests. Otherwise each audio source uses its own start time.
     start: Option<Instant>,
     directory: Mutex<Directory>,
     workers: Vec<WorkerHandle>,
@@ -79,7 +76,7 @@ struct Entry {
     codec: Option<Codec>,
     takes_digits: bool,
     is_protected: bool,
-    /// The far end's audio for mixes, while there are any with this leg as a source.
+    /// The leg's inbound audio, alive while a mix uses it as a source.
     audio: Weak<AudioRing>,
 }
 
@@ -119,8 +116,7 @@ impl Engine {
         Ok((engine, events))
     }
 
-    /// An engine whose workers do not run yet, and everything that these are built from. `start` is
-    /// the beginning of a simulated time.
+    /// Builds an engine and the parts for its workers, without starting them. `start` is the origin of virtual time.
     pub(crate) fn assemble(
         config: EngineConfig,
         start: Option<Instant>,
@@ -167,15 +163,14 @@ impl Engine {
         Ok((engine, EventReceiver { queue }, parts_of_all))
     }
 
-    /// Closes every leg (each with its `Closed` event) and ends the threads. A second call does
-    /// nothing. Waits for the threads.
+    /// Closes every leg, emitting `Closed` for each, and joins the threads. Idempotent.
     pub fn stop(&self) {
         self.inner.stop();
     }
 
-    /// Says whether other nodes may have taken over this node's calls without its knowledge.
-    /// Audio goes on, but a phone that has stopped sending to this node is sent nothing: it
-    /// probably talks to the other node by now, and would hear both.
+    /// Sets whether other nodes may have taken over this node's calls without its knowledge. Audio continues, except to
+    /// far ends that have stopped sending to this node: they have probably moved to the new owner and would receive
+    /// both streams.
     pub fn set_ownership_uncertain(&self, in_doubt: bool) {
         self.inner.in_doubt.store(in_doubt, Ordering::Relaxed);
     }
@@ -189,7 +184,7 @@ impl Engine {
         self.open_with_priority(leg.into(), local, PortPriority::Ordinary)
     }
 
-    /// As [`Engine::open`]; a leg with an urgent need gets one of the last ports too.
+    /// Like [`Engine::open`], but an urgent leg may also use the reserved ports.
     pub fn open_with_priority(&self, leg: NewLeg, local: IpAddr, need: PortPriority) -> Result<OpenLeg, OpenError> {
         let mut directory = self.inner.directory.lock();
         let worker = directory.place(leg)?;
@@ -212,26 +207,26 @@ impl Engine {
         }
     }
 
-    /// Opens a leg on a given even port, for a call taken over together with its ports. The machine
-    /// need not have the address yet: packets arrive from when it has.
+    /// Opens a leg on a specific even port, for a call that fails over with its ports. The address need not be assigned
+    /// yet; packets arrive once it is.
     pub fn open_at(&self, leg: NewLeg, local: IpAddr, port: u16) -> Result<OpenLeg, OpenError> {
         self.inner.directory.lock().place(leg)?;
-        // Without the lock, so that several threads can open the legs of a takeover.
+        // Bind outside the lock, so that a failover can open legs in parallel.
         let lease = self.inner.pool.allocate_port(local, port)?;
         let sockets = socket::bind_pair(local, port, BindMode::Expected)?;
         let mut directory = self.inner.directory.lock();
+        // Check again: the key may have been opened, or the engine stopped, while the lock was released.
         let worker = directory.place(leg)?;
         self.inner.adopt(&mut directory, worker, leg.key, lease, sockets)
     }
 
-    /// Divides the ports among these addresses: each uses only its part, in their order. Without
-    /// any address, or with too few ports for them, each has all ports. Open legs keep theirs.
+    /// Partitions the port range among these addresses, in order. With no addresses or too few ports, every address may
+    /// use the whole range. Open legs keep their ports.
     pub fn partition_ports(&self, addresses: Vec<IpAddr>) {
         self.inner.pool.partition(addresses);
     }
 
-    /// The ports of the address at `place` when they are divided among `count` addresses. `None` if
-    /// none are left for it.
+    /// The partition at `index` out of `count`; `None` if it would be empty.
     pub fn port_partition(&self, place: usize, count: usize) -> Option<RangeInclusive<u16>> {
         self.inner.pool.port_partition(place, count)
     }
@@ -241,21 +236,19 @@ impl Engine {
         self.inner.pool.has_port(local, port)
     }
 
-    /// Keeps ports of an address for a minute, for legs that will be opened at them. Other legs
-    /// get these ports only when no other is left.
+    /// Reserves ports for a minute, for legs that will be opened on them. Other legs get them only as a last resort.
     pub fn reserve_ports(&self, local: IpAddr, ports: impl IntoIterator<Item = u16>) -> Result<(), OpenError> {
         self.inner.pool.reserve(local, ports, limits::PORTS_KEPT)
     }
 
-    /// Sets what offer and answer agreed for a leg; may be called again at any time (hold,
-    /// re-INVITE). After a new `remote` the source of the phone's audio is learnt anew.
+    /// Applies the negotiated media parameters; may be repeated at any time (hold, re-INVITE). A new `remote` restarts
+    /// latching.
     pub fn configure(&self, leg: LegKey, media: LegMedia) -> Result<(), MediaError> {
         self.configure_with_srtp(leg, media, None)
     }
 
-    /// The same for a leg whose packets are encrypted with these keys (SRTP). As long as a key stays the same,
-    /// its streams go on. With a new one of ours, or after the leg has come from another machine, another
-    /// stream begins.
+    /// Like [`Engine::configure`], with optional SRTP keys. Streams continue while their key is unchanged. A new local
+    /// key, or a move from another node, starts a new outbound stream.
     pub fn configure_with_srtp(&self, leg: LegKey, media: LegMedia, keys: Option<SrtpKeys>) -> Result<(), MediaError> {
         let types =
             [Some(media.payload_type), Some(media.own_payload_type), media.dtmf_payload_type, media.dtmf_own_type];
@@ -265,6 +258,7 @@ impl Engine {
         let mut directory = self.inner.directory.lock();
         let entry = directory.entry(leg)?;
         let worker = entry.worker;
+        // Set the keys first: the worker may run a round between the two commands, and must not send plain RTP in it.
         if keys.is_some() || entry.is_protected {
             entry.is_protected = keys.is_some();
             let protection = keys.map(|keys| Box::new(SrtpSession::new(keys)));
@@ -277,24 +271,23 @@ impl Engine {
         Ok(())
     }
 
-    /// Says how far the encrypted streams of a leg's phone had counted on another machine
-    /// ([`Event::RolledOver`]). Without that nothing of them can be read later than 22 minutes after the
-    /// first packet.
+    /// Restores the far end's SRTP rollover counters from another node ([`Event::RolledOver`]). Without them, a stream
+    /// older than 22 minutes cannot be decrypted.
     ///
     /// [`Event::RolledOver`]: crate::Event::RolledOver
     pub fn restore_rollovers(&self, leg: LegKey, rollovers: Vec<Rollover>) -> Result<(), MediaError> {
         self.surely(leg, Command::Recall(leg, rollovers))
     }
 
-    /// Says what was agreed with a far end that is a browser, beside [`Engine::configure`]. From then on only
-    /// encrypted sound counts, and the browser itself says where it wants it. When the keys are agreed,
-    /// [`Event::Secured`](crate::Event::Secured) names them. May be called again at any time.
+    /// Applies the WebRTC parameters of a browser leg, in addition to [`Engine::configure`]. From then on only SRTP is
+    /// accepted, and ICE selects the remote address. [`Event::Secured`](crate::Event::Secured) reports the keys after
+    /// the DTLS handshake. May be repeated at any time.
     pub fn connect_webrtc(&self, leg: LegKey, agreed: WebRtcParams) -> Result<(), MediaError> {
         self.surely(leg, Command::Browser(leg, Box::new(agreed)))
     }
 
-    /// Relays between two legs, both ways; ends any bridge either had, and any mix either received.
-    /// Mixes with one of them as a source go on.
+    /// Bridges two legs in both directions, replacing any bridge or mix that either was receiving. Mixes that use them
+    /// as sources continue.
     pub fn bridge(&self, a: LegKey, b: LegKey) -> Result<(), MediaError> {
         if a == b {
             return Err(MediaError::SameLeg(a));
@@ -302,23 +295,22 @@ impl Engine {
         let mut directory = self.inner.directory.lock();
         let target = directory.entry(a)?.worker;
         let source = directory.entry(b)?.worker;
+        // A relay accesses both legs without locking, so they must be on the same worker.
         if target != source {
             self.inner.relocate(&mut directory, b, source, target)?;
         }
         self.inner.send_surely(target, Command::Bridge(a, b))
     }
 
-    /// From now on sends to a leg the sum of what the far ends of other legs say: conferences,
-    /// listening in, whispering. It replaces a bridge or mix in this direction only, so a leg that
-    /// this one was bridged to still receives what this one's far end says.
+    /// Sends a leg the mix of other legs' inbound audio, for conferences, monitoring and whisper. It replaces a bridge
+    /// or mix in this direction only: a bridged peer still receives this leg's audio.
     ///
-    /// Sources that are not open are left out, and so is the leg itself, which makes it possible to
-    /// name all legs of a conference for each. A mix without any source is silence. Frames are sent
-    /// at the leg's own pace. What is played to the leg, and digits sent to it, replace the mix
-    /// while they last. Keys that a source presses are reported as always but not passed on.
+    /// Closed sources and the leg itself are skipped, so every conference member can be given the same list. A mix
+    /// without sources is silence. Frames follow the leg's own packet time. Playback and outbound DTMF pre-empt the
+    /// mix. DTMF from a source is reported but not forwarded.
     ///
-    /// Audio is later than in a bridge by about 50 ms, because each source has a jitter buffer. The
-    /// legs of a mix may be with different workers, so none of them is moved.
+    /// Each source has a jitter buffer, which adds about 50 ms compared with a bridge. The legs may be on different
+    /// workers; none is moved.
     pub fn mix(&self, leg: LegKey, sources: &[LegKey]) -> Result<(), MediaError> {
         self.set_mix(leg, sources.iter().copied().filter(|source| *source != leg))
     }
@@ -335,8 +327,8 @@ impl Engine {
         self.inner.send_surely(worker, Command::Mix(leg, Mix::new(rings)))
     }
 
-    /// The sound of these legs, with a list for each channel of a stream. It is kept as long as
-    /// somebody holds the rings. Legs that are not open are left out.
+    /// The audio rings of these legs, one list per stream channel. A ring is filled for as long as it is held. Closed
+    /// legs are skipped.
     pub(crate) fn rings(&self, [first, second]: [&[LegKey]; 2]) -> Result<[Vec<Arc<AudioRing>>; 2], MediaError> {
         let mut directory = self.inner.directory.lock();
         let first = first.iter().copied();
@@ -346,7 +338,8 @@ impl Engine {
         Ok([first, second])
     }
 
-    /// Has a leg write to a track, by default a new one, for as long as that has a reader. `None` if the leg is not open.
+    /// Records a leg into the given track, or a new one, for as long as the track has a reader. `None` if the leg is
+    /// not open.
     pub(crate) fn attach_track(
         &self,
         leg: LegKey,
@@ -362,13 +355,13 @@ impl Engine {
         Ok(Some(reader))
     }
 
-    /// Ends the bridge of a leg, for both sides, and the mix that it receives. Does nothing to a
-    /// leg without either. Mixes with this leg as a source go on.
+    /// Removes a leg's bridge in both directions and the mix it receives, if any. Mixes that use it as a source
+    /// continue.
     pub fn unbridge(&self, leg: LegKey) -> Result<(), MediaError> {
         self.surely(leg, Command::Unbridge(leg))
     }
 
-    /// Connects an unbridged leg to a fax modem for the rest of its life. The link must be non-blocking.
+    /// Connects an unbridged leg to a fax modem until the leg closes. The link must be non-blocking.
     pub fn attach_modem(&self, leg: LegKey, link: Arc<UnixDatagram>) -> Result<(), MediaError> {
         self.surely(leg, Command::Modem(leg, link))
     }
@@ -378,8 +371,7 @@ impl Engine {
         self.surely(leg, Command::Stream(leg, duplex.map(Box::new)))
     }
 
-    /// Plays a clip to a leg instead of its bridge or mix, or of what it was playing. The first
-    /// packet leaves within 20 ms.
+    /// Plays a clip, pre-empting the leg's bridge, mix or current playback. The first packet is sent within 20 ms.
     pub fn play(&self, leg: LegKey, clip: Arc<Clip>, repeat: Repeat, token: PlayToken) -> Result<(), MediaError> {
         self.playback(leg, Playback { clip, repeat, samples_max: None, token })
     }
@@ -389,20 +381,19 @@ impl Engine {
         self.play(leg, clip, Repeat::Loop, PlayToken::default())
     }
 
-    /// Plays a tone for so many milliseconds, or until stopped.
+    /// Plays a tone for `ms` milliseconds, or until stopped.
     pub fn play_tone(&self, leg: LegKey, tone: Tone, ms: Option<u32>, token: PlayToken) -> Result<(), MediaError> {
         let samples_max = ms.map(|ms| u64::from(ms) * u64::from(SAMPLE_RATE) / 1_000);
         let clip = tone.clip();
         self.playback(leg, Playback { clip, repeat: Repeat::Loop, samples_max, token })
     }
 
-    /// Stops what is played to a leg; it receives its bridge or mix again. Does nothing if nothing
-    /// is played.
+    /// Stops any playback; the leg's bridge or mix resumes.
     pub fn stop_playing(&self, leg: LegKey) -> Result<(), MediaError> {
         self.surely(leg, Command::Stop(leg))
     }
 
-    /// Sets when the leg that is bridged to this one hears ringback instead.
+    /// Sets when the bridged peer receives local ringback instead of this leg's audio.
     pub fn set_ringback(&self, leg: LegKey, mode: Ringback) -> Result<(), MediaError> {
         // Rendered once, outside the workers.
         if let Some(tone) = mode.tone() {
@@ -411,9 +402,8 @@ impl Engine {
         self.surely(leg, Command::Ringback(leg, mode))
     }
 
-    /// Sends a digit to the phone for `ms` milliseconds, after the digits already waiting: as a
-    /// telephone event (RFC 4733), or as tones where that was said. Other audio to the leg pauses
-    /// meanwhile.
+    /// Queues a DTMF digit of `ms` milliseconds, sent as a telephone event (RFC 4733) or in-band if so configured.
+    /// Other audio to the leg pauses meanwhile.
     pub fn send_digit(&self, leg: LegKey, digit: Digit, ms: u32) -> Result<(), MediaError> {
         let mut directory = self.inner.directory.lock();
         let entry = directory.entry(leg)?;
@@ -424,10 +414,9 @@ impl Engine {
         self.inner.send(entry.worker, Command::SendDigit(leg, digit, ms))
     }
 
-    /// Says whether the phone of a leg may dial codes of the exchange during the talk that begins now. If so, a
-    /// press of `*` that comes first, or after a pause, and all keys that follow it without one, do not go to
-    /// the other party of a bridge. They are only reported ([`Event::HeldDigit`](crate::Event::HeldDigit)), and
-    /// have to be sent to that party if they turn out to be no code.
+    /// Sets whether the far end may dial in-call feature codes. If so, a `*` that comes first or after a pause, and the
+    /// digits that follow it without a pause, are withheld from the bridged peer and only reported
+    /// ([`Event::HeldDigit`](crate::Event::HeldDigit)). The caller must forward them if they do not form a code.
     pub fn intercept_feature_codes(&self, leg: LegKey, may_dial: bool) -> Result<(), MediaError> {
         self.surely(leg, Command::HoldCodes(leg, may_dial))
     }
@@ -437,8 +426,7 @@ impl Engine {
         self.surely(leg, Command::Amd(leg, phase))
     }
 
-    /// Closes a leg. Its key may be opened again at once; its ports are free when `Closed`
-    /// arrives.
+    /// Closes a leg. Its key can be reused immediately; its ports are free once `Closed` is emitted.
     pub fn close(&self, leg: LegKey) -> Result<(), MediaError> {
         let mut directory = self.inner.directory.lock();
         let worker = directory.entry(leg)?.worker;
@@ -447,14 +435,14 @@ impl Engine {
         Ok(())
     }
 
-    /// Has commands carried out now that would wait for the next packet, such as [`Engine::close`].
+    /// Flushes deferred commands, such as [`Engine::close`], that would otherwise wait for the next packet.
     pub fn wake_workers(&self) {
         for worker in &self.inner.workers {
             worker.waker.wake();
         }
     }
 
-    /// The statistics of a leg now. Waits for a round of its worker.
+    /// The leg's current statistics. Blocks for one worker round.
     pub fn stats(&self, leg: LegKey) -> Result<LegStats, MediaError> {
         let (reply, answer) = bounded(1);
         self.command(leg, Command::Stats(leg, reply))?;
@@ -471,8 +459,7 @@ impl Engine {
         self.inner.pool.pairs()
     }
 
-    /// Sums over all legs, for metrics. They are as old as each worker's last round, because only
-    /// counters are read.
+    /// Totals over all legs, for metrics, as of each worker's last round.
     pub fn totals(&self) -> MediaTotals {
         let mut sum = MediaTotals::default();
         for worker in &self.inner.workers {
@@ -534,7 +521,7 @@ impl Directory {
         self.legs.get_mut(&leg).ok_or(MediaError::UnknownLeg(leg))
     }
 
-    /// The worker for a new leg: that of its call, or else the one with the fewest legs.
+    /// Picks the worker for a new leg: by call, or else the least loaded.
     fn place(&self, NewLeg { key: leg, call }: NewLeg) -> Result<usize, OpenError> {
         if self.stopped {
             return Err(OpenError::Stopped);
@@ -586,7 +573,7 @@ impl Inner {
         Ok(OpenLeg { rtp_port, rtcp_port: rtp_port + 1 })
     }
 
-    /// The rings of these legs, each once. Their workers fill them from now on.
+    /// The deduplicated audio rings of these legs, which their workers now start filling.
     fn rings(
         &self,
         directory: &mut Directory,
@@ -604,8 +591,8 @@ impl Inner {
                 continue;
             }
             entry.audio = Arc::downgrade(&ring);
-            // Sent even if the source has a buffer for this ring: its worker drops the buffer when
-            // nobody needs it, which may happen just now. Otherwise the present buffer stays.
+            // Sent even if the source already has a buffer for this ring, because its worker may be dropping that as
+            // unused right now. Otherwise the existing buffer is kept.
             let jitter = Box::new(JitterBuffer::new(Arc::clone(&ring)));
             self.send_surely(entry.worker, Command::KeepAudio(source, jitter))?;
             rings.push(ring);
@@ -618,7 +605,7 @@ impl Inner {
     fn relocate(&self, directory: &mut Directory, leg: LegKey, source: usize, target: usize) -> Result<(), MediaError> {
         let (reply, answer) = bounded(1);
         self.send_surely(source, Command::Release(leg, reply))?;
-        // No time limit: giving up here would lose the leg between two workers.
+        // No timeout: giving up here would lose the leg between two workers.
         let released = answer.recv().map_err(|_| MediaError::Stopped)?;
         self.send_surely(target, Command::Adopt(released))?;
         directory.entry(leg)?.worker = target;
@@ -627,8 +614,7 @@ impl Inner {
         Ok(())
     }
 
-    /// Counts a leg that was sent to a worker. A worker without legs has no slow rounds, so it is woken for its
-    /// first.
+    /// Counts a leg assigned to a worker. An idle worker does no housekeeping, so its first leg wakes it.
     fn count_leg(&self, directory: &mut Directory, worker: usize) {
         directory.load_of(worker, |load| load + 1);
         if directory.load.get(worker) == Some(&1)
@@ -645,18 +631,18 @@ impl Inner {
             TrySendError::Full(_) => MediaError::Overloaded,
             TrySendError::Disconnected(_) => MediaError::Stopped,
         })?;
+        // Offloaded packets do not wake the worker, so the kernel would keep relaying them as if the command had not
+        // been issued.
         if !may_wait || handle.totals.has_offloads() {
             handle.waker.wake();
         }
         Ok(())
     }
 
-    /// Sends a command that must not be refused: if the queue is full, waits a moment for room.
-    /// Used for commands that set the state of a leg or close it, because nobody would repeat
-    /// them.
+    /// Blocks while the queue is full. For commands that change or close a leg, which callers do not retry.
     fn send_surely(&self, worker: usize, command: Command) -> Result<(), MediaError> {
         let handle = self.workers.get(worker).ok_or(MediaError::Stopped)?;
-        // A worker with a full queue was woken for what is in it.
+        // If the queue is full, the worker has already been woken.
         let may_wait = handle.lets_wait(&command);
         handle.commands.send(command).map_err(|_| MediaError::Stopped)?;
         if !may_wait || handle.totals.has_offloads() {

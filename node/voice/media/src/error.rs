@@ -1,4 +1,4 @@
-//! Errors of the engine, with their reasons. A caller can meet every variant.
+//! Engine errors.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -11,10 +11,10 @@ pub enum StartError {
     /// No worker, or more than [`crate::limits::WORKERS_MAX`].
     #[error("invalid number of media workers {0}: use 1 to {max}", max = crate::limits::WORKERS_MAX)]
     Workers(usize),
-    /// The port range holds no even port with its odd neighbour.
+    /// The port range contains no even/odd pair.
     #[error("the RTP port range {first}-{last} contains no even/odd port pair")]
     Ports { first: u16, last: u16 },
-    /// A thread, poller or wake-up could not be made.
+    /// A thread, poller or waker could not be created.
     #[error("cannot start a media worker: {0}")]
     Io(#[from] io::Error),
 }
@@ -33,7 +33,7 @@ pub enum OpenError {
         /// Size of its pool.
         pairs: usize,
     },
-    /// As many port pairs are in use as the process has descriptors for.
+    /// The file descriptor budget for port pairs is exhausted.
     #[error("file descriptor limit reached with {0} RTP port pairs in use")]
     TooManyPorts(usize),
     #[error("RTP port {port} of {local} is in use by another leg")]
@@ -42,7 +42,7 @@ pub enum OpenError {
         local: IpAddr,
         port: u16,
     },
-    /// The wanted port is odd or outside the configured range.
+    /// The requested port is odd or outside the configured range.
     #[error("RTP port {0} is not an even port of the configured range")]
     PortOutOfRange(u16),
     #[error("cannot bind RTP socket {address}: {source}")]
@@ -50,7 +50,7 @@ pub enum OpenError {
     /// Too many local addresses have open legs.
     #[error("more than {max} local addresses", max = crate::limits::LOCAL_ADDRESSES_MAX)]
     TooManyAddresses,
-    /// Every worker serves its maximum of legs.
+    /// Every worker is at its leg limit.
     #[error("the media workers have reached their leg limit")]
     TooManyLegs,
     /// [`crate::Engine::admit`] has refused the call.
@@ -75,7 +75,7 @@ pub enum MediaError {
     /// RTP payload types are seven bits wide.
     #[error("{0} is not an RTP payload type (0 to 127)")]
     PayloadType(u8),
-    /// The phone did not agree to telephone events, so digits cannot be sent to it.
+    /// The far end did not negotiate telephone events, so digits cannot be sent.
     #[error("{0} has no telephone-event payload type")]
     NoTelephoneEvents(LegKey),
     /// The worker's command queue is full; try again.

@@ -1,7 +1,7 @@
-//! Reports of the engine: events in a bounded queue, statistics of a leg, totals.
+//! Engine events, per-leg statistics and totals.
 //!
-//! Workers never wait for the receiver. When the queue is full, events go to a bounded backlog;
-//! when that is full too, they are lost and counted in [`MediaTotals::events_dropped`].
+//! Workers never block on the receiver. When the event queue is full, events go to a bounded backlog; when that is full
+//! too, they are dropped and counted in [`MediaTotals::events_dropped`].
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -16,29 +16,29 @@ pub enum Event {
     /// The first RTP packet accepted since the leg was opened or its remote changed.
     FirstPacket {
         leg: LegKey,
-        /// The source now pinned.
+        /// The latched source address.
         source: SocketAddr,
     },
-    /// A leg and the browser at its far end have agreed on keys.
+    /// The DTLS handshake with a browser has completed.
     Secured {
         leg: LegKey,
-        /// The keys, with which another node can go on.
+        /// Needed to resume the leg on another node.
         keys: SrtpKeys,
     },
-    /// A key was pressed. Reported once, when the press ends (RFC 4733).
+    /// A DTMF digit, reported once, when it ends (RFC 4733).
     Digit {
         leg: LegKey,
         digit: Digit,
         duration_ms: u32,
     },
-    /// The same for a key that may belong to a code of the exchange, so that the other party of a bridge has not
-    /// got it ([`crate::Engine::intercept_feature_codes`]).
+    /// A digit that may be part of a feature code and was withheld from the bridged peer
+    /// ([`crate::Engine::intercept_feature_codes`]).
     HeldDigit {
         leg: LegKey,
         digit: Digit,
         duration_ms: u32,
     },
-    /// An in-band digit from an unbridged leg with another DTMF transport, in which a copy may still arrive.
+    /// An in-band digit from an unbridged leg that uses another DTMF transport, where a duplicate may still arrive.
     InbandDigit {
         leg: LegKey,
         digit: Digit,
@@ -48,40 +48,39 @@ pub enum Event {
         leg: LegKey,
         result: crate::amd::AmdResult,
     },
-    /// A `play` or `tone` is over. Sent exactly once for each, except when the leg is closed.
+    /// A playback or tone has ended. Emitted exactly once for each, unless the leg is closed.
     PlayEnded {
         leg: LegKey,
-        /// The token given to `play` or `tone`.
+        /// The token given to `play` or `play_tone`.
         token: PlayToken,
         /// True when it ran to its end, false when it was stopped or replaced.
         complete: bool,
     },
-    /// Nothing was received for the configured time though audio or fax is expected.
+    /// RTP timeout: no packets for the configured time although audio or fax is expected.
     NoAudio {
         leg: LegKey,
         for_ms: u64,
         /// Packets received before the silence, as in [`LegStats::packets_received`].
         packets_received: u64,
     },
-    /// Nothing was received for two seconds though audio is expected; or for thirty, if the phone has said that
-    /// nobody speaks there.
+    /// No packets for two seconds although audio is expected, or for thirty during silence suppression.
     AudioMissing {
         leg: LegKey,
         for_ms: u64,
         /// Packets received before the silence, as in [`LegStats::packets_received`].
         packets_received: u64,
     },
-    /// Audio is received again after `AudioMissing` or `NoAudio`, or none is expected any more.
+    /// Audio has resumed after `AudioMissing` or `NoAudio`, or is no longer expected.
     AudioBack {
         leg: LegKey,
     },
-    /// The sequence numbers of an encrypted stream from the phone have begun anew. Another machine has to know
-    /// the count to go on with the leg ([`crate::Engine::restore_rollovers`]).
+    /// The sequence number of an inbound SRTP stream has wrapped. Another node needs the rollover counter to resume the
+    /// leg ([`crate::Engine::restore_rollovers`]).
     RolledOver {
         leg: LegKey,
         rollover: Rollover,
     },
-    /// The figures of a leg, every five seconds.
+    /// A leg's statistics, emitted every five seconds.
     Measured {
         leg: LegKey,
         stats: LegStats,
@@ -113,83 +112,77 @@ impl Event {
     }
 }
 
-/// Counters of one leg since it was opened. Bytes are RTP payload bytes. Datagrams of fax count as
-/// packets.
+/// Per-leg counters since it was opened. Bytes are RTP payload bytes; fax datagrams count as packets.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct LegStats {
     pub packets_sent: u64,
-    /// The highest RTP sequence number sent to the phone, if any.
+    /// The highest RTP sequence number sent, if any.
     pub last_sequence: Option<u16>,
-    /// Payload bytes sent to the phone.
     pub bytes_sent: u64,
     pub packets_received: u64,
-    /// Payload bytes accepted from the phone.
     pub bytes_received: u64,
-    /// Packets the phone sent that did not arrive (RFC 3550 A.3), never below zero.
+    /// Cumulative inbound loss (RFC 3550 A.3), clamped at zero.
     pub packets_lost: u64,
     /// Interarrival jitter (RFC 3550 A.8) in microseconds.
     pub jitter_us: u32,
-    /// Packets from other sources than the pinned one.
+    /// Packets from a source other than the latched one.
     pub foreign_dropped: u64,
-    /// Packets that are not RTP (short, wrong version, lying about their length).
+    /// Invalid RTP: too short, wrong version or inconsistent length.
     pub malformed_dropped: u64,
-    /// Packets with a payload type that was not agreed.
+    /// Packets with a payload type that was not negotiated.
     pub payload_dropped: u64,
-    /// Packets that were not encrypted with the agreed key.
+    /// Packets that failed SRTP authentication.
     pub forged_dropped: u64,
-    /// Encrypted packets that had come before.
+    /// Packets rejected by SRTP replay protection.
     pub repeated_dropped: u64,
-    /// Packets the operating system did not take.
+    /// Packets that the kernel refused to send.
     pub send_failed: u64,
-    /// Round trip to the phone by RTCP, in microseconds, once known.
+    /// RTCP round-trip time in microseconds, once known.
     pub round_trip_us: Option<u32>,
-    /// Reports of the phone about our packets.
+    /// RTCP reception reports received.
     pub remote_reports: u32,
-    /// The packets that we had sent when the last of these reports came. It cannot tell of later ones.
+    /// `packets_sent` when the latest report arrived; it cannot cover later packets.
     pub sent_when_reported: u64,
-    /// The highest sequence number of ours that the phone has received. Its upper half counts the
-    /// cycles (RFC 3550 §6.4.1).
+    /// The extended highest sequence number that the far end has received (RFC 3550 §6.4.1).
     pub remote_highest: u32,
-    /// Loss of our packets as the phone reports it.
+    /// Outbound loss, as reported by the far end.
     pub remote_lost: u32,
-    /// Jitter of our packets as the phone reports it, in microseconds.
+    /// Outbound jitter in microseconds, as reported by the far end.
     pub remote_jitter_us: u32,
 }
 
-/// Sums over all legs since the engine started, for metrics.
+/// Totals over all legs since the engine started, for metrics.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct MediaTotals {
     pub legs: u64,
-    /// Legs that receive a mix now. Counted every 50 ms.
+    /// Legs currently receiving a mix. Sampled every 50 ms.
     pub legs_mixed: u64,
-    /// Legs whose packets the kernel relays now.
+    /// Legs currently relayed by the kernel.
     pub legs_in_kernel: u64,
     /// RTP packets accepted.
     pub packets_received: u64,
     pub packets_sent: u64,
-    /// Packets that the kernel has relayed. They count as accepted and as sent too.
+    /// Packets relayed by the kernel; also included in the received and sent counts.
     pub packets_in_kernel: u64,
-    /// Relayed packets that were decoded and encoded again, because the far ends have no codec in
-    /// common.
+    /// Relayed packets that were transcoded.
     pub packets_transcoded: u64,
     pub foreign_dropped: u64,
     pub malformed_dropped: u64,
-    /// Packets of a payload type that was not agreed, dropped.
+    /// Packets with a payload type that was not negotiated.
     pub payload_dropped: u64,
-    /// Packets dropped instead of relayed because they had waited too long: the process or its
-    /// machine stood still.
+    /// Packets too old to relay, after a process or host stall.
     pub stale_dropped: u64,
-    /// Packets dropped that were not encrypted with the agreed key.
+    /// Packets that failed SRTP authentication.
     pub forged_dropped: u64,
-    /// Encrypted packets dropped that had come before.
+    /// Packets rejected by SRTP replay protection.
     pub repeated_dropped: u64,
-    /// Packets the operating system did not take.
+    /// Packets that the kernel refused to send.
     pub send_failed: u64,
-    /// Digits not sent because too many were waiting on a leg.
+    /// Digits that were not sent, for example because a leg's queue was full.
     pub digits_dropped: u64,
-    /// Events lost because nobody took them.
+    /// Events dropped because the queue and backlog were full.
     pub events_dropped: u64,
-    /// Rounds of a worker that ended in a panic and were abandoned.
+    /// Worker rounds aborted by a panic.
     pub panics: u64,
 }
 
@@ -201,7 +194,7 @@ pub struct EventReceiver {
 }
 
 impl EventReceiver {
-    /// The next event; waits for it. `None` once the engine has stopped and all is read.
+    /// Blocks for the next event. `None` once the engine has stopped and the queue is drained.
     pub fn recv(&self) -> Option<Event> {
         self.queue.recv().ok().map(|event| *event)
     }
@@ -210,7 +203,7 @@ impl EventReceiver {
         self.queue.try_recv().ok().map(|event| *event)
     }
 
-    /// The next event within `wait`. `Ok(None)` means the engine has stopped.
+    /// The next event within `timeout`. `Ok(None)` means the engine has stopped.
     pub fn recv_timeout(&self, wait: Duration) -> Result<Option<Event>, TimedOut> {
         match self.queue.recv_timeout(wait) {
             Ok(event) => Ok(Some(*event)),

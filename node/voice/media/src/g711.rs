@@ -1,7 +1,8 @@
-//! G.711 by tables made at compile time: decode, encode, and A↔µ transcoding in one look-up.
+//! Table-driven G.711 (ITU-T): decoding, encoding and single-lookup A↔µ transcoding. The tables are built at compile
+//! time.
 //!
-//! ITU-T G.711; encoding rounds as the reference coders do. Transcoding goes through linear
-//! PCM, so silence stays silence and a second transcoding changes nothing more.
+//! Encoding rounds like the reference implementation. Transcoding goes through linear PCM, so silence is preserved and
+//! repeated transcoding adds no further error.
 
 use crate::types::Codec;
 
@@ -47,7 +48,7 @@ pub(crate) fn decode(law: Law, byte: u8) -> i16 {
     }
 }
 
-/// Copies `from`, which has this law, to `to` in the other one, as far as both go.
+/// Transcodes `from`, encoded in `law`, to the other law, up to the length of the shorter slice.
 pub(crate) fn transcode(law: Law, from: &[u8], to: &mut [u8]) {
     let table = match law {
         Law::Mu => &MU_TO_A,
@@ -63,14 +64,14 @@ const fn encode_mu(sample: i16) -> u8 {
     let sign = if wide < 0 { 0x80 } else { 0 };
     let magnitude = if wide < 0 { -wide } else { wide };
     let biased = (if magnitude > MU_CLIP { MU_CLIP } else { magnitude }) + MU_BIAS;
-    // The segment is the place of the highest bit above bit 7.
+    // The segment is the position of the highest set bit above bit 7.
     let segment = 24 - biased.leading_zeros() as i32;
     let mantissa = (biased >> (segment + 3)) & 0x0f;
     !(sign | (segment << 4) | mantissa) as u8
 }
 
 const fn encode_a(sample: i16) -> u8 {
-    // Thirteen bits count; negative values are mirrored so that -1 falls into the lowest step.
+    // Only thirteen bits are significant; negative values are mirrored so that -1 falls into the lowest step.
     let wide = (sample as i32) >> 3;
     let (mask, magnitude) = if wide >= 0 { (0xd5, wide) } else { (0x55, -wide - 1) };
     let byte = if magnitude < 32 {

@@ -1,25 +1,21 @@
-//! G.722 at 64 kbit/s (ITU-T G.722): sound with 16,000 samples a second, two samples in each byte.
+//! G.722 at 64 kbit/s (ITU-T G.722): 16 kHz audio, two samples per byte.
 //!
-//! Mirror filters divide the sound into a lower and an upper band with 8,000 samples a second each.
-//! Of every sample a band codes only how far it is from the expected one: with six bits in the
-//! lower band, and with two in the upper one. Encoder and decoder learn from the same codes, and so
-//! expect the same. After lost packets, or behind another encoder, they agree again within a fifth
-//! of a second.
+//! Quadrature mirror filters (QMF) split the signal into two 8 kHz sub-bands, each coded with ADPCM: six bits for the
+//! lower band and two for the upper. Encoder and decoder adapt from the same codes, so their predictors stay in step.
+//! After packet loss or a change of encoder they reconverge within 200 ms.
 
-/// The mirror filters. The other samples of each pair have the same taps in reverse.
+/// QMF taps for one phase; the other phase uses them in reverse.
 static MIRROR: [i32; 12] = [3, -11, 12, 32, -210, 951, 3_876, -805, 362, -156, 53, -11];
 
-/// The differences at which one code of the lower band ends and the next one begins, in steps of
-/// 1/4096.
+/// Lower-band quantiser decision levels, in units of 1/4096 of the step size.
 static LEVELS: [i32; 29] = [
     35, 72, 110, 150, 190, 233, 276, 323, 370, 422, 473, 530, 587, 650, 714, 786, 858, 940, 1_023, 1_121, 1_219, 1_339,
     1_458, 1_612, 1_765, 1_980, 2_195, 2_557, 2_919,
 ];
-/// The same between the two codes of the upper band, on each side of zero.
+/// The upper-band decision level, symmetric about zero.
 const UPPER_LEVEL: i32 = 564;
 
-/// The values of the lower band's codes, in steps of 1/32768. No encoder sends the first four
-/// codes.
+/// Lower-band inverse quantiser, in units of 1/32768 of the step size. Encoders never emit the first four codes.
 static LOWER_VALUES: [i32; 64] = [
     -136, -136, -136, -136, -24_808, -21_904, -19_008, -16_704, -14_984, -13_512, -12_280, -11_192, -10_232, -9_360,
     -8_576, -7_856, -7_192, -6_576, -6_000, -5_456, -4_944, -4_464, -4_008, -3_576, -3_168, -2_776, -2_400, -2_032,
@@ -28,7 +24,7 @@ static LOWER_VALUES: [i32; 64] = [
     728, 432, 136, -432, -136,
 ];
 
-/// The lessons of the lower band, by the first four bits of a code.
+/// Lower-band adaptation, indexed by the top four bits of a code.
 static LOWER_LESSONS: [Lesson; 16] = [
     Lesson(0, -60),
     Lesson(-20_456, 3_042),
@@ -47,16 +43,16 @@ static LOWER_LESSONS: [Lesson; 16] = [
     Lesson(1_200, -30),
     Lesson(0, -60),
 ];
-/// The lessons of the upper band, by code.
+/// Upper-band adaptation, indexed by code.
 static UPPER_LESSONS: [Lesson; 4] =
     [Lesson(-7_408, 798), Lesson(-1_616, -214), Lesson(7_408, 798), Lesson(1_616, -214)];
 
-/// Powers of two from 2^11 to 2^12, 32 to the octave.
+/// Antilog table from 2^11 to 2^12, with 32 entries per octave.
 static POWERS: [i32; 32] = [
     2_048, 2_093, 2_139, 2_186, 2_233, 2_282, 2_332, 2_383, 2_435, 2_489, 2_543, 2_599, 2_656, 2_714, 2_774, 2_834,
     2_896, 2_960, 3_025, 3_091, 3_158, 3_228, 3_298, 3_371, 3_444, 3_520, 3_597, 3_676, 3_756, 3_838, 3_922, 4_008,
 ];
-/// Largest logarithms of a step, 2048 to the octave.
+/// Maximum log step sizes, at 2048 units per octave.
 const LOWER_LOG_MAX: i32 = 9 << 11;
 const UPPER_LOG_MAX: i32 = 11 << 11;
 
@@ -77,7 +73,7 @@ impl Encoder {
         let (one, other) = self.mirror.next(pair.map(i32::from));
         let lower = self.lower.encode_lower((one + other) >> 14);
         let upper = self.upper.encode_upper((other - one) >> 14);
-        // Six and two bits by construction, so the cast cannot cut.
+        // Six plus two bits, so the cast cannot truncate.
         ((upper << 6) | lower) as u8
     }
 }
@@ -114,14 +110,14 @@ impl Decoder {
     }
 }
 
-/// The last samples, as the mirror filters need them.
+/// The QMF delay line.
 #[derive(Debug, Default, Clone)]
 struct Mirror {
     past: [[i32; 2]; 12],
 }
 
 impl Mirror {
-    /// Takes two samples. Returns what each of the two filters makes of its half of the samples.
+    /// Pushes two samples and returns the outputs of both polyphase branches.
     fn next(&mut self, pair: [i32; 2]) -> (i32, i32) {
         self.past.copy_within(1.., 0);
         self.past[11] = pair;
@@ -133,28 +129,28 @@ impl Mirror {
     }
 }
 
-/// The meaning of a code for the samples that follow: the difference from the expected sample, in
-/// steps of 1/32768, and the change of the step's logarithm.
+/// How a code adapts a band: the quantised difference, in units of 1/32768 of the step size, and the log step
+/// increment.
 #[derive(Debug, Clone, Copy)]
 struct Lesson(i32, i32);
 
-/// One band, as encoder and decoder both know it from the codes so far.
+/// The ADPCM state of one sub-band, identical in encoder and decoder.
 #[derive(Debug, Clone)]
 struct Band {
-    /// The unit of differences. It grows with loud and shrinks with quiet sound.
+    /// The quantiser step size, which tracks the signal level.
     step: i32,
     step_log: i32,
     step_log_max: i32,
-    /// The sample that is expected next, and the part of it that follows from the last differences.
+    /// The predicted sample, and the zero predictor's part of it.
     expected: i32,
     from_differences: i32,
-    /// The last samples and differences, the newest first, and how much each counts.
+    /// Recent reconstructed samples, newest first, and the pole predictor's coefficients.
     samples: [i32; 2],
     sample_weights: [i32; 2],
     /// Six taps, padded with zero differences to fill a SIMD register.
     differences: [i16; 8],
     difference_weights: [i16; 8],
-    /// The last sums of `from_differences` and the difference that came.
+    /// Recent partially reconstructed samples: `zero_prediction` plus the quantised difference.
     sums: [i32; 2],
 }
 
@@ -198,19 +194,19 @@ impl Band {
         code
     }
 
-    /// On which side of the expected sample this one lies, and how far away.
+    /// The sign and magnitude of the prediction error.
     fn difference(&self, sample: i32) -> (bool, i32) {
         let difference = limited(sample - self.expected);
         if difference < 0 { (true, !difference) } else { (false, difference) }
     }
 
-    /// The sample that a code of this value means.
+    /// Reconstructs a sample from an inverse quantiser value.
     fn sample(&self, value: i32) -> i32 {
         let sample = self.expected + ((self.step * value) >> 15);
         sample.clamp(-16_384, 16_383)
     }
 
-    /// Learns from a code what to expect next.
+    /// Updates the step size and both predictors.
     fn learn(&mut self, Lesson(value, louder): Lesson) {
         let difference = (self.step * value) >> 15;
         let step_log = ((self.step_log * 127) >> 7) + louder;
@@ -242,8 +238,7 @@ impl Band {
         limited(taps.map(|(weight, value)| (i32::from(*weight) * i32::from(value)) >> 14).sum())
     }
 
-    /// Changes how much the last samples count: more if the sums keep their sign, and never so much
-    /// that the band would go on sounding by itself.
+    /// Updates the pole coefficients from the signs of the partial samples, clamped to keep the filter stable.
     fn weigh_samples(&mut self, sum: i32) {
         let [first, second] = self.sample_weights;
         let [is_like_last, is_like_before] = self.sums.map(|before| (sum < 0) == (before < 0));
@@ -264,13 +259,13 @@ fn weighted(weights: &[i32], values: &[i32]) -> i32 {
     pairs.map(|(weight, value)| (weight * limited(value * 2)) >> 15).sum()
 }
 
-/// The step with this logarithm. In both bands the largest one is the same.
+/// Converts a log step size to linear. Both bands have the same maximum.
 fn step_of(log: i32, log_max: i32) -> i32 {
     let power = POWERS[(log >> 6) as usize & 31];
     ((power << 1) >> ((log_max >> 11) - (log >> 11))) << 2
 }
 
-/// Cuts off what sixteen bits cannot hold.
+/// Saturates to 16 bits.
 fn limited(value: i32) -> i32 {
     value.clamp(i32::from(i16::MIN), i32::from(i16::MAX))
 }
@@ -279,7 +274,7 @@ fn limited(value: i32) -> i32 {
 mod tests {
     use super::*;
 
-    /// Numbers without order, the same each time.
+    /// Deterministic pseudo-random values.
     fn noise(count: usize) -> Vec<u16> {
         let mut state = 1u32;
         let next = move || {
@@ -289,12 +284,12 @@ mod tests {
         std::iter::repeat_with(next).take(count).collect()
     }
 
-    /// A sum that changes with each value and with their order.
+    /// An order-sensitive checksum.
     fn checksum(values: impl Iterator<Item = u16>) -> u32 {
         values.fold(0, |sum: u32, value| sum.rotate_left(5) ^ u32::from(value))
     }
 
-    /// The sums are those of what FFmpeg 8.1 makes of the same noise.
+    /// The checksums are those of FFmpeg 8.1's output for the same input.
     #[test]
     fn every_bit_is_as_another_implementation_has_it() {
         let noise = noise(16_000);
@@ -327,7 +322,7 @@ mod tests {
         for (n, pair) in samples.chunks_exact(2).enumerate() {
             let byte = encoder.encode([pair[0], pair[1]]);
             let wanted = first.decode(byte);
-            // It has missed the first half second, and then has a fifth of a second to learn.
+            // It misses the first 500 ms and has 200 ms to converge.
             if n >= 4_000 {
                 let heard = late.decode(byte);
                 let error = wanted[0].abs_diff(heard[0]);

@@ -1,27 +1,26 @@
-//! Between 8,000 and 16,000 samples a second, one sample at a time and without waiting for others.
+//! Sample-by-sample resampling between 8 and 16 kHz.
 //!
-//! Both ways need the value halfway between two samples. A half-band filter gives it: sound up to
-//! 3.4 kHz passes unchanged, and above 4.6 kHz it is weaker by 37 dB or more.
+//! Both directions interpolate with a half-band filter, which is flat up to 3.4 kHz and attenuates by at least 37 dB
+//! above 4.6 kHz.
 
-/// Weights of the samples on each side, the nearest first. A windowed sinc (Kaiser, β = 4); both
-/// sides together have the sum 2^14.
+/// One side of the symmetric filter, innermost tap first: a Kaiser-windowed sinc (β = 4). Both sides sum to 2^14.
 const TAPS: [i32; 8] = [10_394, -3_281, 1_762, -1_059, 646, -381, 207, -96];
 
-/// From 8,000 to 16,000 samples a second.
+/// 8 to 16 kHz.
 #[derive(Debug, Default)]
 pub(crate) struct Upsampler {
     past: [i16; 16],
 }
 
 impl Upsampler {
-    /// The next two samples, the earlier one first. They are 1 ms late.
+    /// Returns two samples in time order, with 1 ms of delay.
     pub(crate) fn upsample(&mut self, sample: i16) -> [i16; 2] {
         push(&mut self.past, sample);
         [self.past[7], halfway(&self.past)]
     }
 }
 
-/// From 16,000 to 8,000 samples a second.
+/// 16 to 8 kHz.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Downsampler {
     first: [i16; 8],
@@ -29,12 +28,12 @@ pub(crate) struct Downsampler {
 }
 
 impl Downsampler {
-    /// The next sample, from two of which the earlier one comes first. It is 1 ms late.
+    /// Takes two samples in time order and returns one, with 1 ms of delay.
     pub(crate) fn downsample(&mut self, [first, second]: [i16; 2]) -> i16 {
         push(&mut self.first, first);
         push(&mut self.second, second);
         let sum = i32::from(self.first[0]) + i32::from(halfway(&self.second));
-        // The mean of two samples, so the cast cannot cut.
+        // The mean of two samples, so the cast cannot truncate.
         ((sum + 1) >> 1) as i16
     }
 }
@@ -44,7 +43,7 @@ fn push<const N: usize>(past: &mut [i16; N], sample: i16) {
     past[N - 1] = sample;
 }
 
-/// The value halfway between the two samples in the middle.
+/// Interpolates midway between the two centre samples.
 fn halfway(past: &[i16; 16]) -> i16 {
     let (before, after) = past.split_at(8);
     let pairs = before.iter().rev().zip(after).zip(TAPS);
@@ -64,7 +63,7 @@ mod tests {
         (0..4_000).map(|n| sample(n) as i16).collect()
     }
 
-    /// The amplitude of what a sound has of a frequency, after the first samples.
+    /// The amplitude of one frequency component, skipping the initial transient.
     fn amplitude(sound: &[i16], hz: f64, rate: f64) -> f64 {
         let sound = &sound[400..];
         let (mut re, mut im) = (0.0, 0.0);

@@ -1,13 +1,11 @@
-//! Keys as tones within the audio (ITU-T Q.23): each is a pair of frequencies, one of a row and one
-//! of a column of the keypad.
+//! In-band DTMF detection and generation (ITU-T Q.23).
 //!
-//! The receiver looks at blocks of 102 samples (12.75 ms). A press begins with two blocks in a row
-//! that hold the same pair, and ends with two that do not, so that neither a word nor a lost packet
-//! counts as one. Levels and tolerances follow ITU-T Q.24. A press is reported at its end, as
-//! telephone events are.
+//! The detector analyses blocks of 102 samples (12.75 ms). A digit starts after two consecutive blocks with the same
+//! tone pair and ends after two without it, so neither speech nor a lost packet triggers one. Levels and tolerances
+//! follow ITU-T Q.24. Like telephone events, a digit is reported when it ends.
 //!
-//! Where a packet is missing, a new block begins: the two ends of the gap do not fit together. What was
-//! lost counts neither for a press nor against it.
+//! A missing packet starts a new block, because the phase is discontinuous across the gap. Lost audio counts neither
+//! for nor against a digit.
 
 use std::array::from_fn;
 use std::f32::consts::TAU;
@@ -23,46 +21,44 @@ use crate::types::{Codec, Digit};
 const FREQUENCIES: [f32; 8] = [697.0, 770.0, 852.0, 941.0, 1_209.0, 1_336.0, 1_477.0, 1_633.0];
 /// The keypad, row by row.
 const KEYPAD: [char; 16] = ['1', '2', '3', 'A', '4', '5', '6', 'B', '7', '8', '9', 'C', '*', '0', '#', 'D'];
-/// Samples of a block. Its frequencies are told apart as well as the rows need it.
+/// Samples per block: enough frequency resolution to separate the rows.
 const BLOCK: u16 = 102;
-/// A packet that is older than the newest by at most this much (0.5 s) was overtaken by others. An older
-/// one means that the sender began anew.
+/// A packet up to this much (0.5 s) older than the newest is reordered. An older one means that the sender restarted.
 const OVERTAKEN_MAX: i32 = 4_000;
-/// Samples in a millisecond.
 const PER_MS: u32 = 8;
-/// Samples in a second.
+/// Sample rate in Hz.
 const RATE: f32 = 8_000.0;
 
-/// Square of the smallest amplitude that counts: −36 dBm0 for each frequency.
+/// Minimum squared amplitude per tone: −36 dBm0.
 const QUIETEST: f32 = 130_000.0;
-/// One of the two may be stronger than the other by this factor (10 dB). Lines make up to 8 dB of
-/// difference, and in so short a block the stronger one changes what is measured of the weaker one.
+/// Maximum twist as a power ratio (10 dB). Lines add up to 8 dB, and in a block this short the stronger tone leaks into
+/// the weaker one's measurement.
 const TWIST: f32 = 10.0;
-/// Each of the two is stronger than the others of its group by this factor (6 dB). If it is weak, the
-/// strong one of the other group makes these seem stronger.
+/// Each tone must exceed the rest of its group by this power ratio (6 dB). For a weak tone, leakage from the other
+/// group inflates the rest.
 const ABOVE_OTHERS: f32 = 4.0;
-/// Both together have this part of the sound's power. Speech has less.
+/// Minimum fraction of the total power in the two tones. Speech has less.
 const SHARE: f32 = 0.8;
 
-/// Amplitude of each frequency that we make: −10 dBm0, as telephone events of ours say.
+/// Amplitude of each generated tone: −10 dBm0, the volume of our telephone events.
 const LOUDNESS: f64 = 7_200.0;
 
 #[derive(Debug)]
 pub(crate) struct InbandDtmfDetector {
     decoder: Decoder,
-    /// The samples of the present packet.
+    /// Decoded samples of the current packet.
     sound: Vec<i16>,
-    /// The factor of the resonator (Goertzel) for each frequency.
+    /// The Goertzel coefficient for each frequency.
     factors: [f32; 8],
-    /// The samples of the present block, and their number.
+    /// The current block and its fill level.
     block: [i16; BLOCK as usize],
     filled: usize,
-    /// The timestamp that comes next.
+    /// The next expected timestamp.
     timestamp: Option<u32>,
-    /// The key in the block before, and the one that is pressed.
+    /// The digit in the previous block, and the confirmed digit.
     last: Option<Digit>,
     pressed: Option<Digit>,
-    /// Blocks since the press began.
+    /// Blocks since the digit started.
     blocks: u32,
     heard_at: Option<Instant>,
 }
@@ -88,7 +84,7 @@ impl InbandDtmfDetector {
         self.timestamp = None;
     }
 
-    /// Listens to a packet. Each press that ends in it is given to `report`.
+    /// Analyses a packet and calls `report` for each digit that ends in it.
     pub(crate) fn feed(
         &mut self,
         codec: Codec,
@@ -117,13 +113,14 @@ impl InbandDtmfDetector {
         self.sound = sound;
     }
 
-    /// Puts a packet in its place. False for one that others have overtaken, or that came twice.
+    /// Advances the expected timestamp. False for a reordered or duplicate packet.
     fn goes_on(&mut self, codec: Codec, packet: &Packet<'_>) -> bool {
         let next = self.timestamp.unwrap_or(packet.timestamp);
         let gap = packet.timestamp.wrapping_sub(next) as i32;
         if (-OVERTAKEN_MAX..0).contains(&gap) {
             return false;
         }
+        // The phase is discontinuous across a gap, so a block that spans it would be misread.
         if gap != 0 {
             self.filled = 0;
         }
@@ -132,7 +129,7 @@ impl InbandDtmfDetector {
         true
     }
 
-    /// True while a key sounds, or probably begins to.
+    /// True while a digit is active or may be starting.
     #[cfg(test)]
     fn hears_key(&self) -> bool {
         self.pressed.is_some() || self.last.is_some()
@@ -142,12 +139,12 @@ impl InbandDtmfDetector {
         self.pressed
     }
 
-    /// A key that has sounded last, and whose press has perhaps just begun.
+    /// The digit in the latest block, which may not be confirmed yet.
     pub(crate) fn candidate_digit(&self) -> Option<Digit> {
         self.last
     }
 
-    /// Ends a press after which no more audio came.
+    /// Ends a digit after the audio has stopped.
     pub(crate) fn expire(&mut self, now: Instant) -> Option<ReceivedDigit> {
         let quiet = now.saturating_duration_since(self.heard_at?);
         if quiet < limits::DIGIT_TIMEOUT {
@@ -164,32 +161,32 @@ impl InbandDtmfDetector {
         if found == self.pressed || last == self.pressed {
             return None;
         }
-        // Two blocks say something else than the state. Only if they agree, another key is pressed.
+        // Two blocks differ from the active digit. A new digit starts only if they agree.
         let ended = self.finish(2);
         self.pressed = found.filter(|_| found == last);
         self.blocks = 2;
         ended
     }
 
-    /// Ends the press, if there is one. The last `without` blocks had nothing of it.
+    /// Ends the active digit, if any, excluding the last `trailing` blocks from its duration.
     fn finish(&mut self, without: u32) -> Option<ReceivedDigit> {
         let digit = self.pressed.take()?;
         let blocks = self.blocks.saturating_sub(without);
         Some((digit, blocks.saturating_mul(u32::from(BLOCK)) / PER_MS))
     }
 
-    /// The key that sounds in the block just filled. Empties the block.
+    /// Detects the digit in the full block, and resets the block.
     fn key_of_block(&mut self) -> Option<Digit> {
-        // Squared amplitudes: of all the sound as if it were one tone, and of each frequency.
+        // Squared amplitudes: of the whole signal as if it were one tone, then of each frequency.
         let scale = f32::from(BLOCK) / 2.0;
         let power: u64 = self.block.iter().map(|sample| u64::from(sample.unsigned_abs()).pow(2)).sum();
         let all = power as f32 / scale;
         self.filled = 0;
         if all < QUIETEST {
-            // Most of a talk is like this, and costs no more.
+            // Fast path: most blocks of a call are quiet.
             return None;
         }
-        // All resonators take each sample together, so that the processor works on them side by side.
+        // Run all Goertzel filters in lockstep, so that the loop vectorises.
         let (mut last, mut before) = ([0.0_f32; 8], [0.0_f32; 8]);
         for sample in &self.block {
             let next = from_fn(|n| self.factors[n] * last[n] + (f32::from(*sample) - before[n]));
@@ -210,7 +207,7 @@ impl InbandDtmfDetector {
     }
 }
 
-/// The strongest of a group and its place, if it stands out from the others.
+/// The index and power of a group's strongest tone, if it dominates the others.
 fn strongest(group: &[f32]) -> Option<(usize, f32)> {
     let all = group.iter().copied().enumerate();
     let (place, best) = all.max_by(|(_, a), (_, b)| a.total_cmp(b))?;
@@ -219,8 +216,7 @@ fn strongest(group: &[f32]) -> Option<(usize, f32)> {
     stands_out.then_some((place, best))
 }
 
-/// Writes a part of a key's tone that begins `from` samples after the press. The press lasts
-/// `length` samples; silence follows.
+/// Writes a digit's tone from sample offset `from`. The tone lasts `length` samples; silence follows.
 pub(crate) fn write_tone(digit: Digit, from: u32, length: u32, encoder: &mut Encoder, out: &mut [u8]) {
     let key = KEYPAD.iter().position(|key| *key == digit.as_char());
     let key = key.unwrap_or_default();
@@ -231,7 +227,7 @@ pub(crate) fn write_tone(digit: Digit, from: u32, length: u32, encoder: &mut Enc
             (std::f64::consts::TAU * turns).sin()
         };
         let sample = if at < length { pair.into_iter().map(wave).sum::<f64>() * LOUDNESS } else { 0.0 };
-        // Within the range of the type by construction, so the cast cannot cut.
+        // In range by construction, so the cast cannot saturate.
         *byte = encoder.encode(sample as i16);
     }
 }
@@ -243,7 +239,7 @@ mod tests {
     use crate::g711::{self, Law};
     use std::time::Duration;
 
-    /// A packet with this sound, so many samples after the first one.
+    /// A packet with timestamp `at`.
     fn packet(at: usize, payload: &[u8]) -> Packet<'_> {
         Packet {
             marker: false,
@@ -260,7 +256,7 @@ mod tests {
         samples.map(|sample| g711::encode(Law::A, *sample)).collect()
     }
 
-    /// The presses that are heard in samples.
+    /// The digits detected in `pcm`, with their durations.
     fn heard(pcm: &[i16]) -> Vec<(char, u32)> {
         let (mut ear, mut found) = (InbandDtmfDetector::new(), Vec::new());
         let mut note = |(digit, ms): ReceivedDigit| found.push((digit.as_char(), ms));
@@ -281,7 +277,7 @@ mod tests {
         (0..samples).map(sample).collect()
     }
 
-    /// A press of a key with a pause of 60 ms behind it.
+    /// A digit's tone followed by 60 ms of silence.
     fn press(key: char, ms: u32) -> Vec<i16> {
         let digit = Digit::from_char(key).expect("a key");
         let length = ms * PER_MS;
@@ -300,7 +296,7 @@ mod tests {
         assert_eq!(names, keys);
         let fits = |ms: &u32| (35..=75).contains(ms);
         assert!(found.iter().all(|(_, ms)| fits(ms)), "{found:?}");
-        // The same key twice, and the shortest press that must count.
+        // A repeated digit, at the minimum duration that must be detected.
         let twice: Vec<i16> = [press('5', 40), press('5', 40)].concat();
         assert_eq!(heard(&twice).len(), 2);
     }
@@ -324,7 +320,7 @@ mod tests {
             pcm.extend([0; 400]);
             assert_eq!(heard(&pcm), [], "{what}");
         }
-        // Shorter than any press that may count.
+        // Below the minimum duration.
         let mut blip = tones(&[(row, 7_000.0), (column, 7_000.0)], 120);
         blip.extend([0; 400]);
         assert_eq!(heard(&blip), []);
@@ -351,12 +347,12 @@ mod tests {
         assert!(heard_ms > 60_000, "{heard_ms} ms of speech");
     }
 
-    /// A fax that goes over the line as sound must pass without a change.
+    /// Fax pass-through must be left untouched.
     #[test]
     fn sounds_of_a_fax_are_no_keys() {
         let mut pcm = tones(&[(1_100.0, 8_000.0)], 4_000);
         pcm.extend(tones(&[(2_100.0, 8_000.0)], 4_000));
-        // ITU-T V.21: 300 bits a second, each with one of two frequencies.
+        // ITU-T V.21: FSK at 300 bit/s.
         for pair in [[980.0, 1_180.0], [1_650.0, 1_850.0]] {
             let mut phase = 0.0_f32;
             for at in 0..24_000_u32 {
@@ -392,7 +388,7 @@ mod tests {
         }
     }
 
-    /// A phone with Opus that has no telephone events.
+    /// For Opus endpoints without telephone events.
     #[test]
     fn keys_are_recognised_in_opus() {
         let pcm: Vec<i16> = "159#".chars().flat_map(|key| press(key, 100)).collect();
@@ -411,7 +407,7 @@ mod tests {
         assert_eq!(names, ['1', '5', '9', '#']);
     }
 
-    /// Each of the two frequencies may have −25 dBm0, and 8 dB more or less than the other.
+    /// Each tone may be as low as −25 dBm0, with 8 dB of twist either way.
     #[test]
     fn every_key_is_recognised_when_weak_or_uneven() {
         for (place, key) in KEYPAD.into_iter().enumerate() {

@@ -1,12 +1,10 @@
-//! The jitter buffer of a source: it puts the audio of each packet into the ring, at the place of
-//! the time when that audio is due.
+//! A source's adaptive jitter buffer: writes each packet into the ring at its playout time.
 //!
-//! The delay follows the slowest packets of the last seconds. To change it, packets are stretched
-//! or compressed: in pauses or, failing that, by one sample each. The clock of the far end
-//! is never measured. If it is slow or fast, its packets come later and later or earlier and
-//! earlier, and the delay follows them.
+//! The delay tracks the slowest packets of the last few seconds. It changes by stretching or compressing packets,
+//! during pauses or else by one sample per packet. Clock drift is never measured: it shows as steadily later or earlier
+//! arrivals, which the delay follows.
 //!
-//! Packets after a gap wait until the missing one is due, so they are decoded in order at no extra delay.
+//! Packets after a gap are held until the missing one is due, so they are decoded in order at no extra delay.
 //! Concealment follows every packet until the next overwrites it, so readers need no state.
 
 use std::sync::Arc;
@@ -22,18 +20,18 @@ use crate::ring::AudioRing;
 use crate::rtp::Packet;
 use crate::types::Codec;
 
-// All lengths are samples, eight for each millisecond.
+// All lengths are in samples, eight per millisecond.
 
-/// From the arrival of the slowest packets to the time when they are due: 30 ms.
+/// Target margin between the slowest packets' arrival and their playout: 30 ms.
 const SPARE: i64 = 240;
-/// If a packet is not due for longer than this (200 ms), the sender or the network has made a jump.
-/// The listeners should receive the present, so the buffer starts anew.
+/// A packet earlier than this (200 ms) means a jump at the sender or in the network. The buffer resets to keep latency
+/// low.
 const EARLY_MAX: i64 = 1_600;
-/// A missing packet is given up this long (2 ms) before it is due, since its readers may be on other workers.
+/// A missing packet is declared lost this long (2 ms) before it is due, since readers may be on other workers.
 const RELEASE_MARGIN: i64 = 16;
-/// For so long (5 s) all packets must have come early before the delay shrinks.
+/// All packets must be early for this long (5 s) before the delay shrinks.
 const WINDOW: i64 = 40_000;
-/// Stretching is audible in speech, so it waits this long (3 s). After half of it, any quiet packet will do.
+/// Stretching is audible in speech, so it is deferred for up to 3 s. After half of that, any quiet packet qualifies.
 const DEFERRED: i64 = 24_000;
 /// After this many packets in sequence, a decoder has recovered from any loss.
 const CONVERGED_PACKETS: u32 = 50;
@@ -51,24 +49,24 @@ pub(crate) struct JitterBuffer {
     decoder: Decoder,
     /// The last packet decoded, and the length of the unbroken sequence before it.
     run: (u16, u32),
-    /// The samples of the present packet. It has room for any packet from the beginning.
+    /// Decoded samples of the current packet; preallocated for the largest packet.
     sound: Vec<i16>,
 }
 
-/// The packets of one sender since it began.
+/// Playout state of one inbound stream.
 struct Stream {
     id: u32,
-    /// The timestamp that comes next, and its place in the ring.
+    /// The next expected timestamp and its ring position.
     timestamp: u32,
     next: i64,
-    /// Samples by which the delay is still to grow or, if negative, to shrink.
+    /// Pending change of the delay, in samples; negative to shrink it.
     owed: i64,
-    /// For how long that has been so, and for how long of it the audio has been quiet.
+    /// How long the adjustment has been pending, and for how long the audio has been quiet.
     owed_for: i64,
     quiet_for: i64,
-    /// A packet has missed its time. After a near miss, the delay grows only in a pause.
+    /// A packet missed its playout time. After a mere near miss, the delay grows only in a pause.
     has_underrun: bool,
-    /// The shortest time between arrival and playing in this window, and the end of the window.
+    /// The minimum headroom in the current window, and the end of the window.
     least: i64,
     window_end: i64,
 }
@@ -95,16 +93,19 @@ impl JitterBuffer {
         }
     }
 
-    /// The decoder's state and output if it has just decoded this packet, so that a recording need not do so again.
+    /// The decoder's state and output if it has just decoded this packet, so that the recorder need not decode it
+    /// again.
     pub(crate) fn decoded(&self, packet: &Packet<'_>) -> Option<(Decoder, &[i16])> {
         let (last, length) = self.run;
+        // After packet loss, this decoder's state may differ from that of the recorder, which waits longer for late
+        // packets.
         if last != packet.sequence || length < CONVERGED_PACKETS {
             return None;
         }
         Some((self.decoder.try_clone()?, &self.sound))
     }
 
-    /// When the missing packet is given up, if one is awaited.
+    /// When the missing packet, if any, is declared lost.
     pub(crate) fn deadline(&self) -> Option<Instant> {
         let earliest = self.reorder.deadline()?;
         let due = |stream: &Stream| self.writer.ring.time_at(stream.next - RELEASE_MARGIN);
@@ -147,6 +148,8 @@ impl JitterBuffer {
             let (last, length) = self.run;
             let follows = packet.sequence == last.wrapping_add(1);
             self.run = (packet.sequence, if follows { length.saturating_add(1) } else { 0 });
+            // DTMF must not reach a mix. Its audio was still decoded, because G.722 and Opus carry state between
+            // packets.
             if !received.is_dtmf() {
                 self.place(packet, arrival);
             }
@@ -158,15 +161,16 @@ impl JitterBuffer {
         let length = i64::try_from(sound.len()).unwrap_or(0);
         let now = self.writer.ring.position_at(arrival.at);
         let restarted = || Stream::new(arrival.stream, packet, now);
+        // The timestamps of a restarted sender are unrelated to its earlier ones.
         self.stream.take_if(|stream| stream.id != arrival.stream);
         let stream = self.stream.get_or_insert_with(restarted);
         let mut at = stream.position_of(packet);
-        // If only a part is late, the rest is still of use.
+        // A partly late packet is still usable.
         if !(-length / 2..=EARLY_MAX).contains(&(at - now)) {
             *stream = restarted();
             at = stream.next;
         }
-        // A reordered packet that came in time is no reason for more delay.
+        // A reordered packet that arrived in time does not increase the delay.
         let floor = if arrival.step <= 0 { SPARE / 2 } else { i64::MIN };
         stream.judge((at - now).max(floor), now);
         let most = stream.stretch_limit(sound, at - now);
@@ -174,6 +178,7 @@ impl JitterBuffer {
         stream.timestamp = packet.timestamp.wrapping_add(sound.len() as u32);
         stream.next = at + length;
         self.writer.write(at, sound, length);
+        // Conceal in advance: the next packet overwrites this, and readers need no loss handling if it never comes.
         self.writer.conceal();
         // The cross-fade contains earlier audio.
         self.writer.ring.open_gates(arrival, at + FADE_IN);
@@ -199,10 +204,12 @@ impl Stream {
         self.next + i64::from(packet.timestamp.wrapping_sub(self.timestamp).cast_signed())
     }
 
-    /// Decides how the delay is to change, now that a packet came so long before it is due.
+    /// Updates the pending adjustment for a packet that arrived `headroom` samples before playout.
     fn judge(&mut self, early: i64, now: i64) {
         self.least = self.least.min(early);
         self.has_underrun |= early < RELEASE_MARGIN;
+        // One slow packet raises the target delay, but only a whole window of early packets lowers it. The band in
+        // between prevents oscillation.
         if early < SPARE / 2 {
             self.owed = self.owed.max(SPARE - early);
         }
@@ -233,11 +240,11 @@ impl Stream {
         }
     }
 
-    /// Changes the delay by at most so many samples. Returns by how many.
+    /// Applies up to `max` samples of the pending adjustment, and returns the amount.
     fn change(&mut self, most: i64) -> i64 {
         let change = self.owed.clamp(-most, most);
         self.owed -= change;
-        // The packets that follow have so much more time.
+        // Later packets gain the same headroom.
         self.least = self.least.saturating_add(change);
         change
     }
@@ -249,7 +256,7 @@ mod tests {
     use crate::g711::{self, Law};
     use std::f64::consts::TAU;
 
-    /// Microseconds from one packet of 20 ms to the next.
+    /// One 20 ms frame in microseconds.
     const FRAME: u64 = 20_000;
 
     fn receive(buffer: &mut JitterBuffer, packet: Packet<'_>, step: i32, at: Instant) {
@@ -257,14 +264,13 @@ mod tests {
         buffer.receive(&ReceivedPacket::Audio(Codec::Pcma, packet), arrival);
     }
 
-    /// A source sends a tone of 400 Hz in `count` packets of `ms` milliseconds. Packet n arrives
-    /// after `arrives(n)` microseconds, or never. Returns the sound that a listener receives, and
-    /// for each packet how many samples before its time it came.
+    /// Sends a 400 Hz tone in `count` packets of `ms` milliseconds. Packet n arrives at `arrival_time(n)` microseconds,
+    /// or is lost. Returns the output audio and each packet's headroom in samples.
     fn listen(count: u64, ms: u64, arrives: impl Fn(u64) -> Option<u64>) -> (Vec<i16>, Vec<i64>) {
         let start = Instant::now();
         let ring = Arc::new(AudioRing::new(start));
         let mut buffer = JitterBuffer::new(Arc::clone(&ring));
-        // The tone has 20 samples in a period, so all packets are alike.
+        // The period is 20 samples, so all packets are identical.
         let sample = |n: u64| (n as f64 / 20.0 * TAU).sin() * 8_000.0;
         let payload: Vec<u8> = (0..ms * 8).map(|n| g711::encode(Law::A, sample(n) as i16)).collect();
         let mut arrivals: Vec<(u64, u64)> = (0..count).filter_map(|n| Some((arrives(n)?, n))).collect();
@@ -303,7 +309,7 @@ mod tests {
         steps.max().expect("some sound")
     }
 
-    /// The places where two sounds differ.
+    /// The indices at which two signals differ.
     fn differences(a: &[i16], b: &[i16]) -> Vec<usize> {
         let pairs = a.iter().zip(b).enumerate();
         let different = pairs.filter(|(_, (a, b))| a != b);
@@ -317,7 +323,7 @@ mod tests {
         let places = differences(&whole, &lossy);
         let (first, last) = (places[0], places[places.len() - 1]);
         assert!(last - first < 160, "from {first} to {last}");
-        // Nor does it click: no step is larger than those of the tone.
+        // No click either: no step exceeds the tone's own.
         let (tone, most) = (steepest(&whole), steepest(&lossy));
         assert!(most <= tone + tone / 10, "a step of {most}, not {tone}");
     }
@@ -334,7 +340,7 @@ mod tests {
 
     #[test]
     fn delay_grows_with_late_packets_and_shrinks_again() {
-        // The network holds the packets of 100 ms back, and then delivers them at once.
+        // The network stalls for 100 ms, then delivers a burst.
         let (_, early) = listen(1_500, 20, |n| match n {
             50..55 => Some(55 * FRAME),
             _ => Some(n * FRAME),
@@ -357,7 +363,7 @@ mod tests {
         for frame in 0..200 {
             let now = start + Duration::from_micros(frame * FRAME);
             if (20..150).contains(&frame) {
-                // More noise is made every 40 ms.
+                // Noise is topped up every 40 ms.
                 if frame % 2 == 0 {
                     buffer.fill_comfort_noise(NoiseParams::parse(&[45]), now);
                 }
@@ -382,7 +388,7 @@ mod tests {
 
     #[test]
     fn clocks_may_differ_for_any_time() {
-        // Three minutes with a clock that is 200 millionths fast, and with one that is as slow.
+        // Three minutes each with a clock 200 ppm fast and 200 ppm slow.
         for packet in [3 * FRAME - 12, 3 * FRAME + 12] {
             let (sound, early) = listen(3_000, 60, |n| Some(n * packet));
             let within = |early: &i64| (100..=400).contains(early);

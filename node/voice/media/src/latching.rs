@@ -1,15 +1,15 @@
-//! Decides which source address is the phone: the address from its SDP at once, another one after
-//! several packets.
+//! RTP latching: selects the far end's source address. The SDP address is accepted immediately, any other after several
+//! packets.
 //!
-//! This serves symmetric RTP (RFC 4961) behind NAT without letting a third party take the stream:
-//! audio is exchanged only with the hosts that [`AllowedHosts`] allows, and only their port is learnt. A
-//! pinned source stays until signalling names a new remote, however long the phone is silent.
+//! This supports symmetric RTP (RFC 4961) behind NAT without letting a third party hijack the stream: media is
+//! exchanged only with the hosts in [`AllowedHosts`], and only their port is learnt. A latched source stays until
+//! signalling names a new remote, however long the far end is silent.
 //!
-//! There are two exceptions: the address from the SDP replaces a source that was merely learnt,
-//! and a phone whose NAT gives it another port is followed (same host, many packets in a row and
-//! none from the old port). After its signalling has moved to another host, it is followed there likewise.
+//! There are two exceptions. The SDP address replaces a learnt source. And a NAT rebinding is followed: many
+//! consecutive packets from a new port of the same host and none from the old port, or likewise from a new host that
+//! signalling has moved to.
 //!
-//! A browser proves by checks where it is (ICE). Then these decide, and nothing else.
+//! For browsers, ICE connectivity checks alone select the address.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
@@ -20,29 +20,29 @@ use crate::types::{AllowedHosts, LegMedia};
 
 #[derive(Debug)]
 pub(crate) struct RtpLatch {
-    /// The last address that the phone's SDP named.
+    /// The latest address from the far end's SDP.
     described: Option<SocketAddr>,
     /// The host that the leg's signalling comes from.
     signalling: Option<IpAddr>,
-    /// The host that signalling has left. Audio may stay there, as behind a dual-WAN router.
+    /// The media host from before signalling moved. Media may stay there, as behind a dual-WAN router.
     former: Option<IpAddr>,
     reach: AllowedHosts,
     pinned: Option<SocketAddr>,
-    /// The last host that has sent audio, or a report about ours: it knows of the call.
+    /// The last host that sent RTP or RTCP, which proves that it takes part in the call.
     known: Option<IpAddr>,
-    /// The last source that is not pinned, and its number of packets in a row.
+    /// The latest unlatched source and its count of consecutive packets.
     candidate: Option<(SocketAddr, u32)>,
-    /// The far end proves its address by checks, and encrypts all that it sends.
+    /// The far end uses ICE and encrypts all its media.
     is_proved: bool,
-    /// It has chosen the pinned address for its sound.
+    /// ICE has nominated the latched address.
     is_chosen: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LatchVerdict {
-    /// From the pinned source.
+    /// From the latched source.
     Accept,
-    /// The source was pinned by this packet.
+    /// This packet latched its source.
     Pinned,
     /// Not enough packets from this source yet: drop it, but do not count it as foreign.
     Wait,
@@ -65,13 +65,13 @@ impl RtpLatch {
         }
     }
 
-    /// From now on the far end says by checks where it is, and no packet gets here that it has not encrypted.
+    /// Switches to ICE: checks select the address, and only authenticated packets reach the latch.
     pub(crate) fn enable_ice(&mut self) {
         self.is_proved = true;
     }
 
-    /// The far end has proved this address by a check, and perhaps chosen it. Until it has chosen one, that of
-    /// the latest check will do: after a takeover, some browsers never choose again.
+    /// Handles a successful connectivity check. Until an address is nominated, the latest checked one is used: after a
+    /// failover, some browsers never nominate again.
     pub(crate) fn on_ice_check(&mut self, source: SocketAddr, is_chosen: bool) {
         if is_chosen || !self.is_chosen {
             self.pinned = Some(canonical(source));
@@ -79,10 +79,10 @@ impl RtpLatch {
         self.is_chosen |= is_chosen;
     }
 
-    /// Applies the phone's address from signalling. Returns true when learning begins again.
+    /// Applies the far end's SDP. Returns true if latching restarts.
     ///
-    /// An SDP without an address (`c=0.0.0.0`, the hold of RFC 2543) changes nothing: the phone
-    /// may send music meanwhile, and later continues at its old address.
+    /// An SDP without an address (`c=0.0.0.0`, RFC 2543 hold) changes nothing: the far end may send music on hold, and
+    /// later resumes from its old address.
     pub(crate) fn apply_sdp(&mut self, media: &LegMedia) -> bool {
         let signalling = media.signalling.map(|ip| ip.to_canonical());
         if signalling != self.signalling {
@@ -95,6 +95,7 @@ impl RtpLatch {
         }
         let remote = media.remote.map(canonical);
         let moved = remote.is_some() && remote != self.described;
+        // The far end may be silent after a failover, and throttling it would cut off the audio of an established call.
         if media.goes_on && self.described.is_none() {
             self.known = remote.map(|known| known.ip());
         }
@@ -108,15 +109,16 @@ impl RtpLatch {
         moved || barred
     }
 
-    /// Judges the source of a valid RTP packet.
+    /// Checks the source of a valid RTP packet.
     pub(crate) fn check_source(&mut self, source: SocketAddr, latch_packets: u32) -> LatchVerdict {
         let source = canonical(source);
         if self.pinned == Some(source) {
+            // The latched port is still in use, so packets from another port are not a NAT rebinding.
             self.candidate = None;
             return LatchVerdict::Accept;
         }
         if self.is_proved {
-            // After a takeover the sound comes before the next check.
+            // After a failover, media arrives before the next check.
             return match self.pinned {
                 Some(_) => LatchVerdict::Accept,
                 None => self.pin(source),
@@ -146,8 +148,7 @@ impl RtpLatch {
         until_then
     }
 
-    /// The destination of packets for the phone: the pinned source, otherwise the address from
-    /// the SDP.
+    /// The outbound destination: the latched source, or else the SDP address.
     pub(crate) fn target(&self) -> Option<SocketAddr> {
         let described = self.described.filter(|known| self.is_host(known.ip()));
         let known = self.pinned.or(described);
@@ -163,7 +164,7 @@ impl RtpLatch {
         self.reach == AllowedHosts::Unconfirmed
     }
 
-    /// True while audio goes to a host that was only named, and from which nothing has come.
+    /// True while media goes to an SDP address from which nothing has been received.
     pub(crate) fn is_target_unverified(&self) -> bool {
         let named = self.described.map(|known| known.ip());
         let is_only_named = self.pinned.is_none() && !self.is_proved;
@@ -171,30 +172,29 @@ impl RtpLatch {
         self.reach == AllowedHosts::Claimed && is_only_named && !is_known
     }
 
-    /// A report about our audio has come from this host.
+    /// Marks the sender of an RTCP report as verified.
     pub(crate) fn on_rtcp(&mut self, host: IpAddr) {
         self.known = Some(host.to_canonical());
     }
 
-    /// True if a packet from this source may count, before it is judged.
+    /// A pre-check of the source that does not update the latch.
     pub(crate) fn is_allowed_source(&self, source: SocketAddr) -> bool {
         let source = canonical(source);
         self.is_proved || self.pinned == Some(source) || self.allows(source)
     }
 
-    /// True for a source the phone may send from.
+    /// True for a source that the far end may use.
     fn allows(&self, source: SocketAddr) -> bool {
         self.is_host(source.ip()) || self.is_unbound(source)
     }
 
-    /// True for a host that this leg exchanges audio with.
+    /// True for a host that this leg may exchange media with.
     fn is_host(&self, ip: IpAddr) -> bool {
         self.hosts().any(|host| host == ip)
     }
 
-    /// True for the source of a program on this machine that names an address of the machine in
-    /// its SDP without binding its socket to it. Its packets come from 127.0.0.1, with the port in
-    /// the SDP.
+    /// True for a local process that advertises one of this host's addresses in its SDP without binding to it. Its
+    /// packets come from 127.0.0.1, with the SDP's port.
     fn is_unbound(&self, source: SocketAddr) -> bool {
         let port = self.described.map(|known| known.port());
         source.ip() == IpAddr::V4(Ipv4Addr::LOCALHOST) && port == Some(source.port()) && self.hosts().any(is_here)
@@ -208,6 +208,7 @@ impl RtpLatch {
     }
 
     fn pin(&mut self, source: SocketAddr) -> LatchVerdict {
+        // Once media has followed signalling, the old host must not be able to take the stream back.
         self.former.take_if(|host| *host != source.ip());
         self.pinned = Some(source);
         self.known = Some(source.ip());
@@ -216,7 +217,7 @@ impl RtpLatch {
     }
 }
 
-/// True for an address of this machine.
+/// True for an address of this host.
 fn is_here(host: IpAddr) -> bool {
     let own = |interface: InterfaceAddress| {
         let address = interface.address?;
@@ -226,7 +227,7 @@ fn is_here(host: IpAddr) -> bool {
     host.is_ipv4() && (host.is_loopback() || interfaces.any(|one| own(one) == Some(host)))
 }
 
-/// Turns an IPv4-mapped IPv6 address into the IPv4 address it stands for.
+/// Converts an IPv4-mapped IPv6 address to IPv4.
 fn canonical(address: SocketAddr) -> SocketAddr {
     match address.ip() {
         IpAddr::V6(ip) if ip.to_ipv4_mapped().is_some() => SocketAddr::new(address.ip().to_canonical(), address.port()),
@@ -234,7 +235,7 @@ fn canonical(address: SocketAddr) -> SocketAddr {
     }
 }
 
-/// Compares host and port only. An IPv6 source may have a scope, which no SDP names.
+/// Compares host and port only: an IPv6 source may have a scope ID, which SDP lacks.
 fn is_same(one: SocketAddr, other: SocketAddr) -> bool {
     (one.ip(), one.port()) == (other.ip(), other.port())
 }
@@ -412,7 +413,7 @@ mod tests {
         let browser = LegMedia { remote: None, ..media(at(1, 1), AllowedHosts::Claimed) };
         assert!(!pin.apply_sdp(&browser));
         assert!(!pin.is_target_unverified(), "it proves where it is");
-        // After a takeover its sound comes first.
+        // After a failover, media arrives before any check.
         assert!(pin.is_allowed_source(at(8, 1)));
         assert_eq!(judge(&mut pin, at(8, 1), 1), LatchVerdict::Pinned);
         for (source, is_chosen, target) in [

@@ -1,6 +1,6 @@
-//! Everything about one leg, owned by one worker: audio received, audio sent, figures.
+//! The state of one leg, owned by one worker: inbound and outbound media, and statistics.
 //!
-//! The leg decides; the worker moves bytes. Nothing here waits, or allocates memory for a packet that is in order.
+//! The leg makes the decisions; the worker does the I/O. Nothing here blocks, or allocates for an in-order packet.
 
 mod amd;
 mod browser;
@@ -73,43 +73,40 @@ pub(crate) struct LegSettings {
     pub(crate) kernel: Option<Arc<KernelRelay>>,
 }
 
-/// A leg. The fields `in_kernel` and `sockets` come before the lease, so that lane and sockets are
-/// closed before their ports are free.
+/// `offload` and `sockets` are declared before `lease`, so that they are dropped before the ports are freed.
 pub(crate) struct Leg {
     pub(crate) key: LegKey,
     in_kernel: Option<KernelOffload>,
     pub(crate) sockets: RtpSockets,
     lease: PortLease,
-    /// The slot of the leg that this one's packets are relayed to, at the same worker.
+    /// The slot, on the same worker, of the leg that this one's packets are relayed to.
     pub(crate) peer: Option<usize>,
-    /// The slot of the leg whose packets are relayed to this one: the leg that has this one as its
-    /// `peer`. In a bridge both are the same leg.
+    /// The slot of the leg that has this one as its `peer`. In a bridge it equals `peer`.
     pub(crate) relayed_from: Option<usize>,
     /// The mix that this leg receives instead of relayed packets.
     pub(crate) mix: Option<Mix>,
-    /// Keeps the far end's audio for mixes, while there are any with this leg as a source.
+    /// Buffers inbound audio while a mix uses this leg as a source.
     jitter: Option<Box<JitterBuffer>>,
     /// One for each recording of this leg.
     tracks: Vec<Track>,
     /// Orders the packets that are transcoded for the peer.
     reorder: ReorderBuffer,
     pauses: DtxTracker,
-    /// The noise that this leg is sent while the far end that it hears makes a pause.
+    /// Comfort noise sent to this leg while its source suppresses silence.
     noise: Option<NoiseGenerator>,
-    /// The tick at which this leg sends its next frame, while it has something of its own to
-    /// send.
+    /// The tick of the next frame, while the leg generates its own output.
     pub(crate) due: Option<u64>,
     media: Option<LegMedia>,
-    /// Since when the far end has fax in the place of sound.
+    /// When the far end switched from audio to fax.
     fax_since: Option<Instant>,
-    /// The link to the fax modem, if the leg ends there.
+    /// The link to the fax modem, if it terminates this leg.
     pub(crate) modem: Option<Arc<UnixDatagram>>,
-    /// The voice bot that the leg talks to.
+    /// The connected voice bot.
     pub(crate) stream: Option<Box<Duplex>>,
     pin: RtpLatch,
-    /// The way to the far end, if that is a browser.
+    /// ICE and DTLS state, if the far end is a browser.
     link: Option<Box<WebRtcTransport>>,
-    /// The far end's timestamps.
+    /// Normalises inbound timestamps.
     clock: RtpClock,
     continuity: Continuity,
     reception: ReceptionStats,
@@ -117,28 +114,27 @@ pub(crate) struct Leg {
     /// The sequence step of the last packet, and the network delay of the last audio.
     step: i32,
     delay: Duration,
-    /// Packets that were too late to be relayed. For the other phone they are lost, not withheld.
+    /// Packets that were too late to relay. The peer sees them as lost, not as withheld.
     pub(crate) stale_dropped: u64,
     outgoing: OutgoingStream,
-    /// Encrypts all that is sent, and opens all that comes.
     srtp: Option<Box<SrtpSession>>,
-    /// How far the streams of the far end had counted when encryption ended, as it does for a fax.
+    /// Inbound rollover counters saved when SRTP was switched off, as it is for fax.
     counted: Vec<Rollover>,
-    /// Makes all audio that the leg is sent, but for packets that come in its codec.
+    /// Encodes all outbound audio except packets relayed in the same codec.
     encoder: Encoder,
-    /// Reads the packets relayed to it that have another codec.
+    /// Decodes packets relayed to this leg in another codec.
     decoder: Decoder,
     digits_received: DigitReceiver,
     event_start: Option<EventStart>,
     codes: FeatureCodeGuard,
-    /// Hears the keys of a far end that sends them as tones.
+    /// Present if the far end sends DTMF in-band.
     ear: Option<Box<InbandDtmfDetector>>,
     fallback: dtmf_fallback::DtmfFallback,
     amd: Option<Box<amd::AmdSession>>,
     digits: DigitSender,
     player: Option<Player>,
     ringing: Option<ringback::RingbackState>,
-    /// Plays in place of a bridged leg that rings.
+    /// Local ringback, played while the bridged peer is ringing.
     ringback: Option<Player>,
     remote_reports: RemoteReports,
     rtcp_source: Option<SocketAddr>,
@@ -148,12 +144,12 @@ pub(crate) struct Leg {
     /// Time of the last packet received or, if later, when audio began to be expected.
     received_at: Option<Instant>,
     silent: bool,
-    /// `AudioMissing` was reported, and nothing has come since.
+    /// `AudioMissing` was reported and nothing has arrived since.
     missing: bool,
-    /// For hosts that were only named.
+    /// Limits RTP to an unverified SDP address.
     credit: SendCredit,
     keepalive: Option<keepalive::Keepalive>,
-    /// Packets received without a pause, and the time of the last one.
+    /// Packets received without a pause, and the arrival time of the latest.
     steady: u32,
     last_received: Option<Instant>,
     figures: LegStats,
@@ -219,18 +215,19 @@ impl Leg {
         }
     }
 
-    /// Applies what offer and answer agreed.
+    /// Applies the negotiated media parameters.
     pub(crate) fn configure(&mut self, mut media: LegMedia, now: Instant, sink: &mut LegEventSink) {
         media.ptime_ms = (media.ptime_ms.clamp(10, 60) / 5) * 5;
         if media.codec == Codec::Opus {
-            // A frame of Opus lasts 10, 20, 40 or 60 ms.
+            // Opus frames are 10, 20, 40 or 60 ms long.
             media.ptime_ms = (media.ptime_ms / 20 * 20).max(10);
         }
         let before = self.media.map_or(media.codec, |before| before.codec);
         if before.clock_rate() != media.codec.clock_rate() {
-            // A stream keeps its clock rate, so this is another one (RFC 7160 §4).
+            // A new clock rate needs a new SSRC (RFC 7160 §4).
             self.replace_stream();
         }
+        // Only the first configuration applies the failover offset; a re-INVITE must not rewind the sequence numbers.
         if let Some(start) = media.sequence_start.filter(|_| self.media.is_none()) {
             self.outgoing = new_stream(start);
         }
@@ -240,6 +237,7 @@ impl Leg {
         if moved {
             self.rtcp_source = None;
         }
+        // A far end that has moved or resumed may wait for our RTP before it sends its own.
         if moved || !expected || self.media.is_some_and(|before| !before.send) {
             self.keepalive = Some(keepalive::Keepalive::default());
         }
@@ -251,7 +249,7 @@ impl Leg {
         } else if moved || !expected || self.received_at.is_none() {
             self.received_at = Some(now);
         }
-        // Nobody misses a fax machine, which may be silent for as long as the other one sends.
+        // Missing audio does not apply to fax: one side may be silent for as long as the other sends.
         if (!media.receive || media.fax) && std::mem::take(&mut self.missing) {
             sink.emit(Event::AudioBack { leg: self.key });
         }
@@ -278,7 +276,7 @@ impl Leg {
         u64::from(self.media.map_or(20, |media| media.ptime_ms) / 5)
     }
 
-    /// Begins to play. Anything played before ends.
+    /// Starts a playback, replacing the current one.
     pub(crate) fn play(&mut self, player: Player, sink: &mut LegEventSink) {
         self.stop_playing(false, sink);
         self.player = Some(player);
@@ -290,12 +288,12 @@ impl Leg {
         }
     }
 
-    /// True while the leg has something of its own to send, instead of what is relayed to it.
+    /// True while locally generated output pre-empts relayed packets.
     fn active(&self) -> bool {
         self.player.is_some() || self.ringback.is_some() || self.mix.is_some() || self.digits.is_busy()
     }
 
-    /// True while the leg sends frames at its own pace.
+    /// True while the leg needs ticks to send frames.
     pub(crate) fn has_frames(&self) -> bool {
         self.active()
             || self.noise.is_some()
@@ -304,8 +302,7 @@ impl Leg {
             || self.has_keepalive_frames()
     }
 
-    /// Judges a datagram that came to the RTP port. Returns the packet to relay to the bridged
-    /// leg, if any.
+    /// Validates a datagram from the RTP port. Returns the packet to relay, if any.
     pub(crate) fn receive<'a>(
         &mut self,
         bytes: &'a mut [u8],
@@ -317,6 +314,7 @@ impl Leg {
     ) -> Option<ReceivedPacket<'a>> {
         let media = self.media?;
         let bytes = self.unprotect_rtp(bytes, source, now, sink)?;
+        // Check for fax first: the second byte of a UDPTL datagram can look like an RTCP packet type.
         if media.fax {
             return self.receive_fax(bytes, source, now, sink);
         }
@@ -337,6 +335,7 @@ impl Leg {
             sink.tally.payload_dropped += 1;
             return None;
         };
+        // Latch only after validation, so that stray datagrams cannot redirect our media.
         if !self.is_from_phone(source, rules.latch_packets, sink) {
             return None;
         }
@@ -356,11 +355,12 @@ impl Leg {
         let in_order = codec.filter(|_| self.step > 0);
         self.run_amd(in_order.map(|codec| (codec, packet.payload)), now, sink);
         let tone = codec.map(|codec| self.detect_inband_dtmf(codec, &packet, now, sink));
+        // Checked last, so that a far end on hold still latches, is counted and has its DTMF reported.
         if !media.receive {
             return None;
         }
         Some(match codec {
-            // Some phones send a key as a tone as well. The other party must not get it twice.
+            // Some phones also send the digit in-band. The peer must not receive it twice.
             Some(codec) if self.digits_received.is_digit_active() => ReceivedPacket::Muted(codec, packet),
             Some(codec) if tone == Some(InbandDtmf::Held) => ReceivedPacket::Muted(codec, packet),
             Some(codec) if tone == Some(InbandDtmf::Passes) => ReceivedPacket::Tone(codec, packet),
@@ -370,7 +370,7 @@ impl Leg {
         })
     }
 
-    /// Judges the source of a packet, and learns from it. False if the packet is to be dropped.
+    /// Runs a packet's source through the latch. False if the packet must be dropped.
     fn is_from_phone(&mut self, source: SocketAddr, latch_packets: u32, sink: &mut LegEventSink) -> bool {
         match self.pin.check_source(source, latch_packets) {
             LatchVerdict::Accept => true,
@@ -416,7 +416,7 @@ impl Leg {
         }
     }
 
-    /// Notes that something has come from the far end.
+    /// Resets the RTP timeout, and reports that audio has resumed.
     fn is_there(&mut self, now: Instant, sink: &mut LegEventSink) {
         if self.received_at.is_some() {
             self.received_at = Some(now);
@@ -427,8 +427,8 @@ impl Leg {
         }
     }
 
-    /// True if the phone has probably moved to another node without this node's knowledge. It
-    /// must not hear two nodes at once. Its next packet to this node ends this state.
+    /// True if the far end has probably failed over to another node without this node's knowledge; it must not receive
+    /// two streams. Its next packet to this node clears the state.
     fn has_moved(&self, now: Instant, rules: &LegSettings) -> bool {
         let pause = self.last_received.map(|last| now.saturating_duration_since(last));
         rules.in_doubt.load(Ordering::Relaxed)
@@ -437,15 +437,15 @@ impl Leg {
             && pause.is_some_and(|pause| pause >= limits::YIELD_AFTER)
     }
 
-    /// The destination of audio for the phone now.
+    /// The current destination for outbound media, if sending is allowed.
     fn target(&self, now: Instant) -> Option<SocketAddr> {
         let has_enough = self.pin.is_target_unverified() && !self.credit.is_available();
         let target = self.pin.target();
         target.filter(|_| !has_enough && self.can_send(now))
     }
 
-    /// Relays to this leg's phone a packet that the leg `from` received. Nothing is sent while
-    /// this leg has something of its own to send, is held, or has no known address.
+    /// Relays a packet received by `from` to this leg's far end. Nothing is sent while this leg has local output, is on
+    /// hold, or has no known address.
     fn send(
         &mut self,
         (from, stream): (&Self, u32),
@@ -459,7 +459,7 @@ impl Leg {
         if self.replace_with_noise(received) {
             return;
         }
-        // While one of the two has changed to fax and the other has not yet, nothing passes.
+        // Nothing is relayed while only one side has switched to fax.
         let fits = |media: &LegMedia| media.send && media.fax == received.is_fax();
         let Some(media) = self.media.filter(fits) else {
             return;
@@ -472,7 +472,7 @@ impl Leg {
         }
         let (audio, payload_type) = match received {
             ReceivedPacket::Fax(bytes) => return self.send_fax(bytes, target, batch, sink),
-            // The phone finds the lost sound by itself.
+            // An Opus receiver recovers the packet from FEC itself.
             ReceivedPacket::Lost(_) if media.codec == Codec::Opus => return,
             ReceivedPacket::Event(..) => (false, media.dtmf_payload_type),
             ReceivedPacket::Audio(..)
@@ -498,7 +498,7 @@ impl Leg {
         self.count_sent(sent, length, sink);
     }
 
-    /// Writes the payload of a relayed packet as the phone of this leg takes it. Returns its length.
+    /// Writes a relayed payload in this leg's format and returns its length.
     fn write(
         &mut self,
         media: &LegMedia,
@@ -530,11 +530,10 @@ impl Leg {
         }
     }
 
-    /// Sends the frame that is due: of a digit if one is waiting, otherwise of what is played, or
-    /// else of the mix or of comfort noise. If the phone's address is not known, playing goes on
-    /// unsent, so that it ends in time. Before the caller's ACK, playing waits. `due` is the time of
-    /// the tick, which is a little before `now`. Timestamps follow `due`, the time for which the frame is
-    /// sampled, however late it is sent (RFC 3550 §5.1).
+    /// Sends the frame that is due, from the first available of DTMF, playback, the mix and comfort noise. Without a
+    /// known address, playback advances unsent so that it ends on time; before the caller's ACK, it waits. `due` is the
+    /// tick time, slightly before `now`. Timestamps follow `due`, the sampling instant, however late the frame is sent
+    /// (RFC 3550 §5.1).
     pub(crate) fn tick(
         &mut self,
         due: Instant,
@@ -549,7 +548,7 @@ impl Leg {
         if self.modem.is_some() {
             return self.tick_modem(&media, due, batch, sink);
         }
-        // A far end that has fax gets no sound.
+        // No audio is sent during fax.
         media.send &= !media.fax;
         let target = self.target(now);
         let samples = u32::from(media.ptime_ms) * 8;
@@ -594,6 +593,7 @@ impl Leg {
             self.send_frame(&media, room, (target, due), batch, sink);
         } else {
             self.encoder.discard();
+            // This frame is not sent, so the next timestamp must follow the elapsed time instead of the last frame.
             self.outgoing.restart();
         }
         if !more {
@@ -622,7 +622,7 @@ impl Leg {
         self.count_sent(sent, length, sink);
     }
 
-    /// Called after a panic in this leg's tick: ends what the leg was sending.
+    /// Called after a panic in this leg's tick: stops its current output.
     pub(crate) fn abort_output(&mut self, sink: &mut LegEventSink) {
         if self.player.is_some() {
             self.stop_playing(true, sink);
@@ -637,7 +637,7 @@ impl Leg {
         self.outgoing.resume(now);
     }
 
-    /// Called after the worker stood still: what is played continues with the present time.
+    /// Called after a worker stall: output resumes at the current time.
     pub(crate) fn on_stall(&mut self) {
         self.outgoing.restart();
     }
@@ -647,6 +647,7 @@ impl Leg {
             marker: marker || place.first,
             payload_type,
             sequence: place.sequence,
+            // Positions use the engine's 8 kHz clock, but the header needs the codec's clock rate.
             timestamp: place.timestamp.wrapping_mul(self.steps()),
             ssrc: self.outgoing.ssrc(),
         }
@@ -669,8 +670,7 @@ impl Leg {
         }
     }
 
-    /// Writes the packets of the batch. Packets that the system refuses are counted as failed,
-    /// not as sent. True if it took all.
+    /// Flushes the batch, recounting packets that the kernel refuses as failed. True if all were sent.
     pub(crate) fn flush(&mut self, batch: &mut SendBatch, sink: &mut LegEventSink) -> bool {
         let failed = batch.flush(&self.sockets.rtp);
         if failed > 0 {
@@ -687,8 +687,7 @@ impl Leg {
         sink.tally.send_failed += count;
     }
 
-    /// The slow round: digits whose end was lost, silence, figures, RTCP reports, audio that no mix
-    /// needs.
+    /// Periodic housekeeping: DTMF and RTP timeouts, statistics, RTCP reports and unused buffers.
     pub(crate) fn housekeep(&mut self, now: Instant, rules: &LegSettings, clock: &NtpClock, sink: &mut LegEventSink) {
         self.maintain_buffers(now);
         self.credit.refill(now);
@@ -735,7 +734,7 @@ fn put(header: &Header, payload: &[u8], buffer: &mut [u8]) -> Option<usize> {
     Some(crate::rtp::HEADER + payload.len())
 }
 
-/// True unless the packet should be Opus and is none.
+/// False for a malformed Opus payload.
 fn is_whole(media: &LegMedia, packet: &Packet<'_>) -> bool {
     let is_opus = media.codec_of(packet.payload_type) == Some(Codec::Opus);
     !is_opus || packet.payload.is_empty() || coder::sample_count(Codec::Opus, packet.payload) > 0

@@ -1,44 +1,43 @@
-//! The RTP engine: relays, mixes, plays, transcodes G.711, G.722 and Opus, receives and sends DTMF. Fax
-//! passes through unchanged, to another leg or to the modem.
+//! The RTP engine: relaying, mixing, playback, transcoding (G.711, G.722, Opus) and DTMF. Fax passes through unchanged,
+//! to another leg or to the modem.
 //!
-//! Signalling sends commands to it ([`Engine`]) and receives events from it ([`EventReceiver`]).
-//! Between the two run dedicated worker threads, which own the sockets and the whole state of
-//! their legs. An RTP packet never crosses a lock, queue or thread that signalling touches. The
-//! engine knows nothing of SIP, calls or tenants: a leg is a key, two ports and what was agreed
-//! for them.
+//! Signalling sends commands through [`Engine`] and receives events from [`EventReceiver`]. Dedicated worker threads
+//! own the sockets and all state of their legs, so an RTP packet never crosses a lock, queue or thread shared with
+//! signalling. The engine is unaware of SIP, calls and tenants: a leg is a key, two ports and the negotiated media
+//! parameters.
 //!
 //! | Module | Content |
 //! |---|---|
-//! | [`types`], [`event`], [`error`], [`limits`] | values that callers exchange with the engine |
-//! | [`engine`] | commands, the directory of legs, starting and stopping |
-//! | [`clip`], [`tone`] | sound that can be played |
+//! | [`types`], [`event`], [`error`], [`limits`] | public API types |
+//! | [`engine`] | commands, leg directory, startup and shutdown |
+//! | [`clip`], [`tone`] | playable audio |
 //! | `decode`, `resample`, [`wav`] | decoding and writing audio files |
-//! | [`ogg_opus`] | files with Opus, read and written |
+//! | [`ogg_opus`] | Ogg Opus reader and writer |
 //! | [`amd`] | answering-machine detection |
-//! | [`fax`] | the fax modem, which runs as a child process, and its documents |
+//! | [`fax`] | the fax modem (a child process) and document conversion |
 //! | [`stream`] | audio for voice bots and listen-only streams |
 //! | `load` | CPU load and admission control |
 //! | `ports` | port pools per local address |
-//! | `sequence` | where the sequence numbers of a new outgoing stream start |
-//! | `worker`, `schedule` | the loop of a thread, and the 5 ms grid for our own frames |
-//! | `leg` | all state of a leg: `pin`, `receive`, `outgoing`, `dtmf`, `key_tone`, `player`, `rtcp` |
-//! | `received` | a packet on its way from one leg to others |
-//! | `mix`, `ring`, `jitter` | several far ends at once: their sum, the sound of each, its delay |
+//! | `sequence` | initial sequence numbers of outgoing streams |
+//! | `worker`, `schedule` | the worker loop, and the 5 ms grid for generated frames |
+//! | `leg` | per-leg state: `latching`, `receive`, `outgoing`, `dtmf`, `inband_dtmf`, `player`, `rtcp` |
+//! | `received` | a received packet being forwarded to other legs |
+//! | `mix`, `ring`, `jitter` | mixer, per-leg audio rings and jitter buffer |
 //! | `reorder`, `concealment` | packet reordering and loss concealment |
 //! | `track`, `transit` | placement of recorded audio by RTP timestamp |
-//! | `noise` | comfort noise, heard while nobody speaks at a far end |
-//! | [`recorder`] | the sound of legs on two channels, in passages of 1.4 seconds |
-//! | `rtp`, `clock`, `continuity` | wire format of packets, their timestamps, and stream restarts |
-//! | [`srtp`] | encryption of packets |
-//! | [`webrtc`] | browsers as far ends: the way to them, and their keys |
-//! | `coder` | their sound: `g711`, `g722`, `opus`, and `half_band` between the first two |
-//! | `kernel` | the kernel relays the ordinary packets of talks, also for a moment after this process has died |
-//! | `socket` | system calls; with `ebpf::system` and `ring::zeroed` and the modem's FFI the only unsafe code |
-//! | [`simulated`] | engine and recorder on the time of a test |
+//! | `noise` | comfort noise during silence suppression |
+//! | [`recorder`] | two-channel recording, in 1.4-second chunks |
+//! | `rtp`, `clock`, `continuity` | wire format, timestamps and stream restarts |
+//! | [`srtp`] | packet encryption |
+//! | [`webrtc`] | ICE and DTLS for browsers |
+//! | `codec` | `g711`, `g722`, `opus`, and the `half_band` resampler for G.722 |
+//! | `ebpf` | in-kernel RTP relay, which briefly survives a process crash |
+//! | `socket` | system calls; the only unsafe code besides `ebpf::system`, `ring::zeroed` and the modem's FFI |
+//! | [`simulated`] | engine and recorder on virtual time |
 //!
-//! RFC 3550 (RTP, RTCP), RFC 3551 (payload types), RFC 4733 (telephone events), RFC 4961
-//! (symmetric RTP), RFC 3389 (comfort noise), RFC 3711 and RFC 7714 (SRTP), RFC 7587 (Opus), ITU-T G.711,
-//! G.722 and T.38 (fax); for browsers RFC 8445 (ICE) and RFC 5764 (DTLS-SRTP).
+//! RFC 3550 (RTP, RTCP), RFC 3551 (payload types), RFC 4733 (telephone events), RFC 4961 (symmetric RTP), RFC 3389
+//! (comfort noise), RFC 3711 and RFC 7714 (SRTP), RFC 7587 (Opus), ITU-T G.711, G.722 and T.38 (fax); for browsers RFC
+//! 8445 (ICE) and RFC 5764 (DTLS-SRTP).
 
 pub mod amd;
 pub mod clip;

@@ -1,6 +1,6 @@
-//! CPU load of the media threads, and admission of new calls by it.
+//! CPU load of the media threads, and load-based call admission.
 //!
-//! Load is a thread's own CPU time over wall time. Other processes on a busy machine do not raise it.
+//! Load is a thread's own CPU time over wall time, so other processes on a busy machine do not raise it.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -18,7 +18,7 @@ pub enum MediaWorkload {
 }
 
 impl MediaWorkload {
-    /// The load from which such calls are refused, in percent.
+    /// The load at which such calls are refused, in percent.
     pub const fn limit(self) -> u32 {
         match self {
             Self::Relay => limits::LOAD_PERCENT_MAX,

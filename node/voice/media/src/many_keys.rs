@@ -1,7 +1,7 @@
-//! Thousands of keys over lines that lose two packets of a hundred: as events (RFC 4733) each counts once,
-//! also at a far end to which they are relayed, and as tones nearly each does.
+//! Thousands of DTMF digits at 2 % packet loss. With telephone events (RFC 4733) each is reported exactly once, even
+//! after relaying; in-band, nearly all are.
 //!
-//! No sockets are used. Packets are made as phones make them, and given to the parts that receive them.
+//! No sockets are used: packets are built as a phone would send them and fed to the receivers directly.
 
 use std::time::{Duration, Instant};
 
@@ -13,17 +13,17 @@ use crate::outgoing::{OutgoingStream, RelayedPacket};
 use crate::rtp::Packet;
 use crate::types::{Codec, Digit, LegKey};
 
-/// Milliseconds and samples of a packet.
+/// Packet duration, in milliseconds and in samples.
 const PACKET_MS: u32 = 20;
 const SAMPLES: u32 = 160;
 const PER_MS: u32 = 8;
 const SSRC: u32 = 7;
 
-/// Random numbers that follow from a seed (SplitMix64).
+/// A seeded generator (SplitMix64).
 struct Dice(u64);
 
 impl Dice {
-    /// The dice of a test, which says how to repeat it.
+    /// Prints the seed, so that a failure can be reproduced.
     fn new(seed: u64) -> Self {
         println!("seed {seed}");
         Self(seed)
@@ -42,7 +42,7 @@ impl Dice {
     }
 }
 
-/// A key, how long it is pressed, and the pause behind it.
+/// A digit, its duration and the pause after it.
 #[derive(Clone, Copy)]
 struct Press {
     digit: Digit,
@@ -50,7 +50,7 @@ struct Press {
     pause_ms: u32,
 }
 
-/// So many keys. A fifth of them follow the same key.
+/// Random digits, a fifth of which repeat the previous one.
 fn presses(dice: &mut Dice, count: usize, shortest_ms: u32) -> Vec<Press> {
     let mut code = 0;
     let press = |_| {
@@ -76,15 +76,14 @@ struct Sent {
     after: Duration,
     sequence: u16,
     timestamp: u32,
-    /// The telephone event; `None` for sound.
+    /// The telephone event; `None` for audio.
     event: Option<[u8; 4]>,
 }
 
-/// The packets of a phone that presses these keys: events every 20 ms, the end of each three times, and
-/// sound in the pauses.
+/// A phone's packets for these digits: an event every 20 ms, three end packets, and audio in the pauses.
 fn events_of(presses: &[Press]) -> Vec<Sent> {
     let mut packets: Vec<Sent> = Vec::new();
-    // Both counters pass their end during the test.
+    // Timestamp and sequence number both wrap during the test.
     let mut clock = u32::MAX - 1_000_000;
     let mut send = |timestamp: u32, event: Option<[u8; 4]>| {
         let number = u32::try_from(packets.len()).expect("some hundred thousand");
@@ -116,7 +115,7 @@ fn events_of(presses: &[Press]) -> Vec<Sent> {
     packets
 }
 
-/// The keys that this exchange hears in the packets that arrive.
+/// The digits that our receiver reports.
 fn received(packets: &[Sent], start: Instant) -> String {
     let (mut receiver, mut heard) = (DigitReceiver::default(), String::new());
     let mut last = Duration::ZERO;
@@ -147,7 +146,7 @@ fn received(packets: &[Sent], start: Instant) -> String {
     heard
 }
 
-/// The keys that another program hears: a new one with each new timestamp.
+/// The digits that a naive receiver reports: one per new timestamp.
 fn heard_there(packets: &[Sent]) -> String {
     let mut last = None;
     let events = packets.iter().filter_map(|packet| {
@@ -162,7 +161,7 @@ fn without_lost(packets: Vec<Sent>, dice: &mut Dice) -> Vec<Sent> {
     packets.into_iter().filter(|_| !dice.loses()).collect()
 }
 
-/// The packets as they leave for the other party of a bridge.
+/// The packets as relayed to the bridged peer.
 fn relayed(packets: &[Sent], start: Instant) -> Vec<Sent> {
     let mut outgoing = OutgoingStream::new(1, 65_000, 5);
     let pass = |packet: &Sent| {
@@ -182,7 +181,7 @@ fn relayed(packets: &[Sent], start: Instant) -> Vec<Sent> {
     packets.iter().filter_map(pass).collect()
 }
 
-/// The packets in which this exchange sends the keys by itself.
+/// The packets that our own sender generates for these digits.
 fn made(presses: &[Press], start: Instant) -> Vec<Sent> {
     let (mut sender, mut outgoing) = (DigitSender::default(), OutgoingStream::new(1, 65_000, 5));
     let (mut packets, mut after) = (Vec::new(), Duration::ZERO);
@@ -218,7 +217,7 @@ fn ten_thousand_events_count_once_despite_losses() {
     let names = names(&presses);
     let arrived = without_lost(events_of(&presses), &mut dice);
     assert!(received(&arrived, start) == names, "from a phone");
-    // The other party has a line of its own, which loses packets too.
+    // The peer's network loses packets too.
     let passed = without_lost(relayed(&arrived, start), &mut dice);
     assert!(heard_there(&passed) == names, "relayed to another party");
     let sent = without_lost(made(&presses, start), &mut dice);
@@ -227,7 +226,7 @@ fn ten_thousand_events_count_once_despite_losses() {
     println!("{count} keys from a phone, relayed, and made by the exchange: each counts once");
 }
 
-/// The sound of a line on which these keys are pressed, in G.711.
+/// These digits as in-band tones in G.711.
 fn sound_of(presses: &[Press]) -> Vec<u8> {
     let mut encoder = Encoder::new(Codec::Pcma);
     let mut sound = Vec::new();
@@ -241,7 +240,7 @@ fn sound_of(presses: &[Press]) -> Vec<u8> {
     sound
 }
 
-/// The keys that are heard in a sound, of whose packets some are lost.
+/// The digits detected in `audio` under packet loss.
 fn heard_in(sound: &[u8], mut is_lost: impl FnMut() -> bool) -> String {
     let (mut ear, mut heard) = (InbandDtmfDetector::new(), String::new());
     let start = Instant::now();
@@ -259,7 +258,7 @@ fn heard_in(sound: &[u8], mut is_lost: impl FnMut() -> bool) -> String {
     heard
 }
 
-/// True if `heard` is what was pressed, with some keys missing and none in addition.
+/// True if `digits` is a subsequence of `pressed`.
 fn is_part_of(heard: &str, pressed: &str) -> bool {
     let mut pressed = pressed.chars();
     heard.chars().all(|key| pressed.any(|one| one == key))

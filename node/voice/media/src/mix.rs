@@ -1,4 +1,4 @@
-//! The sum of several sources, as one leg receives it.
+//! The mixer: sums several sources for one leg.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -9,14 +9,12 @@ use crate::ring::AudioRing;
 /// Samples of the longest frame that a leg sends (60 ms).
 const FRAME_MAX: usize = 480;
 
-/// Up to this size the sum stays as it is. Above it, the sum is bent so that it never reaches
-/// [`TOP`]: several loud voices at once sound softer than if they were cut off.
+/// The soft-clipping knee. Louder sums are compressed towards [`PEAK`], which sounds less harsh than hard clipping.
 const BEND: i64 = 24_576;
 /// The largest sample.
 const TOP: i64 = 32_767;
 
-/// The sources whose sum a leg receives. It holds nothing else, so a leg can leave it and come back
-/// at any time.
+/// The sources of a leg's mix. It has no other state, so a leg can leave and rejoin at any time.
 pub(crate) struct Mix {
     sources: Box<[Arc<AudioRing>]>,
 }
@@ -26,7 +24,7 @@ impl Mix {
         Self { sources: sources.into_boxed_slice() }
     }
 
-    /// Fills a frame with the sound up to a time.
+    /// Fills a frame with the mixed audio that ends at `until`.
     pub(crate) fn fill(&self, encoder: &mut Encoder, until: Instant, frame: &mut [u8]) {
         let mut sums = [0; FRAME_MAX];
         let sums = sums.get_mut(..frame.len()).unwrap_or_default();
@@ -39,7 +37,7 @@ impl Mix {
     }
 }
 
-/// A sum of samples as one sample.
+/// Soft-clips a sum of samples to 16 bits.
 pub(crate) fn limit_sample(sum: i32) -> i16 {
     let sum = i64::from(sum);
     let over = sum.abs() - BEND;
@@ -49,7 +47,7 @@ pub(crate) fn limit_sample(sum: i32) -> i16 {
         let room = TOP - BEND;
         sum.signum() * (BEND + over * room / (over + room))
     };
-    // Within the range of the type by construction, so the cast cannot cut.
+    // In range by construction, so the cast cannot truncate.
     sum as i16
 }
 
@@ -82,7 +80,7 @@ mod tests {
                 assert_eq!(frame, vec![g711::encode(Law::A, sum); length]);
             }
         }
-        // Behind the end of its sound a source is silent.
+        // A source is silent past the end of its audio.
         let mut frame = [0; 160];
         let mix = Mix::new(vec![a]);
         let behind = start + Duration::from_millis(110);

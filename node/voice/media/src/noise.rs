@@ -1,30 +1,30 @@
-//! Comfort noise (RFC 3389): what is heard of a far end while nobody speaks there.
+//! Comfort noise generation (RFC 3389).
 //!
-//! Phones that suppress silence describe this background once and then send nothing, or stop without a
-//! word. In a dead silence the other party would think that the line is dead.
+//! Phones that suppress silence describe the background noise once, or just stop sending. Total silence would make the
+//! other party think that the line is dead.
 
-/// Reflection coefficients that are used. Phones send ten of them at most (ITU-T G.711, appendix II).
+/// The filter order. Phones send at most ten reflection coefficients (ITU-T G.711, appendix II).
 const ORDER: usize = 10;
-/// The size of a square wave at the overload point of µ-law, from which levels are counted (RFC 3389 §3.1).
+/// The 0 dBov reference: a square wave at the µ-law overload point (RFC 3389 §3.1).
 const OVERLOAD: f32 = 32_124.0;
-/// The level of a background that nobody has described, in −dBov: a quiet room.
+/// The default level in −dBov: a quiet room.
 const QUIET: u8 = 65;
-/// The loudest background in −dBov, that of a hall full of people. A phone that names more is wrong.
+/// The loudest plausible level in −dBov, that of a crowded hall. Louder values are clamped.
 const LOUDEST: u8 = 30;
-/// No sample is larger: five times the size of the loudest background. Where a description with strong resonances
-/// follows another one, the filter would be much louder for a while.
+/// Output clamp: five times the loudest noise amplitude. Switching to strongly resonant parameters would otherwise
+/// cause a loud transient.
 const PEAK: f32 = 5_000.0;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct NoiseParams {
-    /// The size of the plain noise from which the filter makes that of the background.
+    /// Amplitude of the white noise that excites the filter.
     size: f32,
     /// The filter, as the reflection coefficients of an all-pole model.
     reflections: [f32; ORDER],
 }
 
 impl NoiseParams {
-    /// Reads the payload of a packet of comfort noise. Any bytes will do.
+    /// Parses a comfort noise payload. Any input is accepted.
     pub(crate) fn parse(payload: &[u8]) -> Self {
         let (level, coded) = match payload {
             [level, coded @ ..] => (*level & 0x7f, coded),
@@ -32,22 +32,22 @@ impl NoiseParams {
         };
         let mut reflections = [0.0; ORDER];
         for (reflection, index) in reflections.iter_mut().zip(coded) {
-            // Index 255 stands for nothing yet; with it the noise would grow without end.
+            // Index 255 is reserved, and would make the filter unstable.
             let index = f32::from((*index).min(254));
             *reflection = 258.0 * (index - 127.0) / 32_768.0;
         }
         let level = f32::from(level.max(LOUDEST));
         let wanted = OVERLOAD * 10_f32.powf(-level / 20.0);
-        // The filter makes the noise louder by this.
+        // The inverse of the filter's power gain.
         let lost: f32 = reflections.iter().map(|one| 1.0 - one * one).product();
-        // The mean power of evenly distributed samples is a third of that of the largest.
+        // Uniform noise has a third of the power of its peak.
         let size = wanted * (3.0 * lost).sqrt();
         Self { size, reflections }
     }
 }
 
 impl Default for NoiseParams {
-    /// The background of a far end that has not described any.
+    /// Used when the far end has sent no comfort noise packet.
     fn default() -> Self {
         Self::parse(&[])
     }
@@ -56,7 +56,7 @@ impl Default for NoiseParams {
 #[derive(Debug)]
 pub(crate) struct NoiseGenerator {
     background: NoiseParams,
-    /// The last sample as each stage of the filter has it.
+    /// The state of each lattice stage.
     stages: [f32; ORDER],
     dice: u32,
 }
@@ -66,7 +66,7 @@ impl NoiseGenerator {
         Self {
             background,
             stages: [0.0; ORDER],
-            // Never 0, from which no other number follows.
+            // Never 0, which is a fixed point of xorshift.
             dice: rand::random::<u32>() | 1,
         }
     }
@@ -89,7 +89,7 @@ impl Iterator for NoiseGenerator {
 
     fn next(&mut self) -> Option<i16> {
         let mut sound = self.throw() * self.background.size;
-        // A lattice filter, from its last stage to the first one.
+        // A lattice filter, evaluated from the last stage to the first.
         for (stage, reflection) in self.background.reflections.iter().enumerate().rev() {
             let before = self.stages[stage];
             sound -= reflection * before;
@@ -107,7 +107,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    /// Two seconds of the noise that a payload describes, when the filter has settled.
+    /// Two seconds of noise for a payload, after the filter has settled.
     fn noise(payload: &[u8]) -> Vec<f64> {
         let noise = NoiseGenerator::new(NoiseParams::parse(payload));
         noise.skip(800).take(16_000).map(f64::from).collect()
@@ -118,7 +118,7 @@ mod tests {
         10.0 * (squares / sound.len() as f64).log10() - 20.0 * f64::from(OVERLOAD).log10()
     }
 
-    /// How much each sample is like the next one: from −1 to 1, and 0 for plain noise.
+    /// Lag-one autocorrelation: from −1 to 1, and 0 for white noise.
     fn likeness(sound: &[f64]) -> f64 {
         let products: f64 = sound.windows(2).map(|pair| pair[0] * pair[1]).sum();
         products / sound.iter().map(|one| one * one).sum::<f64>()
@@ -131,7 +131,7 @@ mod tests {
             (&[40, 27], -40.0, 0.79),
             (&[40, 227], -40.0, -0.79),
             (&[45, 27, 177, 127], -45.0, 0.79),
-            // Louder than any room.
+            // Clamped to the loudest level.
             (&[0], -30.0, 0.0),
             (&[], -65.0, 0.0),
         ] {

@@ -1,7 +1,7 @@
-//! Files with Opus in Ogg (RFC 7845): sounds are read from them, and recordings written.
+//! Ogg Opus (RFC 7845): reads audio files and writes recordings.
 //!
-//! Positions in a file count 48,000 samples a second. A decoder needs some sound before it is right:
-//! `pre-skip` says how much of the beginning is not heard.
+//! Granule positions count at 48 kHz. `pre-skip` is the number of initial samples to discard while the decoder
+//! converges.
 
 use std::io::{self, Cursor};
 
@@ -14,23 +14,23 @@ use crate::decode::{ClipError, check_length, damaged_error};
 use crate::g711::{self, Law};
 use crate::opus::PACKET_MAX;
 
-/// Samples a second of the positions in a file.
+/// The clock rate of granule positions.
 const CLOCK_RATE: u32 = 48_000;
-/// Place of the first packet in a file: behind the header of its page.
+/// Offset of the first packet, after its page header.
 const FIRST: usize = 28;
-/// Bytes that the first packet has at least.
+/// Minimum length of the identification header.
 const HEAD: usize = 19;
 
-/// Samples of each channel in a packet that we write (20 ms).
+/// Samples per channel in the packets that we write (20 ms).
 const FRAME: usize = 160;
-/// Packets of a page: one second, so that a player finds any place soon.
+/// One second per page, so that players can seek quickly.
 const PAGE: u32 = 50;
-/// Bytes that a packet can have.
+/// Maximum packet size.
 const PACKET_BYTES: usize = 1_275;
-/// Bits a second of both channels together.
+/// Total bit rate of both channels, in bit/s.
 const BITS: i32 = 48_000;
 
-/// True if a file is Ogg that begins with Opus.
+/// True for an Ogg file whose first stream is Opus.
 pub(crate) fn is_opus(bytes: &[u8]) -> bool {
     let first = bytes.get(FIRST..).unwrap_or_default();
     bytes.starts_with(b"OggS") && first.starts_with(b"OpusHead")
@@ -62,6 +62,7 @@ pub(crate) fn read(bytes: &[u8]) -> Result<Vec<i16>, ClipError> {
         check_length(sound.len(), SAMPLE_RATE)?;
     }
     let end = end / u64::from(clock::rate_ratio(CLOCK_RATE));
+    // The last granule position includes the pre-skip, so trim the end first (RFC 7845 §4).
     sound.truncate(usize::try_from(end).unwrap_or(usize::MAX));
     sound.drain(..before.min(sound.len()));
     if sound.is_empty() {
@@ -74,7 +75,7 @@ fn fault(samples: usize, why: &str) -> ClipError {
     damaged_error(samples, SAMPLE_RATE, why)
 }
 
-/// Reads the first packet. Returns the samples that are not heard, and a decoder.
+/// Parses the identification header. Returns the pre-skip in samples, and a decoder.
 fn begin(head: &[u8]) -> Result<(usize, Decoder), ClipError> {
     if head.len() < HEAD {
         return Err(fault(0, "truncated header"));
@@ -85,11 +86,11 @@ fn begin(head: &[u8]) -> Result<(usize, Decoder), ClipError> {
         value: u32::from(byte(place)),
         offset: FIRST + place,
     };
-    // The upper half of the version changes when old programs cannot read a file.
+    // The upper four bits are the major version, which marks incompatible changes.
     if byte(8) >= 16 {
         return Err(unsupported("version", 8));
     }
-    // One or two channels, in the usual order.
+    // Mono or stereo, with channel mapping family 0.
     if !(1..=2).contains(&byte(9)) || byte(18) != 0 {
         return Err(unsupported("channels", 9));
     }
@@ -103,28 +104,28 @@ fn begin(head: &[u8]) -> Result<(usize, Decoder), ClipError> {
     Ok((usize::try_from(before).unwrap_or(0), decoder))
 }
 
-/// A file with two channels that is being written, from sound with 8,000 samples a second.
+/// A streaming writer for stereo files, fed with 8 kHz audio.
 pub struct OpusWriter {
     encoder: Encoder,
     pages: Pages,
-    /// Sound that does not fill a packet yet: a sample for each channel in turn.
+    /// Interleaved samples that do not fill a packet yet.
     waiting: Vec<i16>,
-    /// Samples that a player leaves out at the beginning.
+    /// Initial samples that a player discards.
     before: u64,
-    /// Samples of each channel so far.
+    /// Samples per channel so far.
     samples: u64,
-    /// Packets with sound so far.
+    /// Audio packets so far.
     packets: u32,
 }
 
 struct Pages {
     writer: PacketWriter<'static, Vec<u8>>,
-    /// The number that all of them have.
+    /// The Ogg stream serial number.
     serial: u32,
 }
 
 impl Pages {
-    /// Adds a packet that ends at this position, counted in samples of ours.
+    /// Adds a packet that ends at `samples`, counted at 8 kHz.
     fn add(&mut self, packet: Vec<u8>, end: PacketWriteEndInfo, samples: u64) -> io::Result<()> {
         let position = samples * u64::from(clock::rate_ratio(CLOCK_RATE));
         self.writer.write_packet(packet, self.serial, end, position)
@@ -132,8 +133,7 @@ impl Pages {
 }
 
 impl OpusWriter {
-    /// Begins a file with these comments, each a name in capital letters, `=` and a text
-    /// (RFC 7845 §5.2). `serial` is the random number of its Ogg stream.
+    /// Starts a file with these `NAME=value` comments (RFC 7845 §5.2). `serial` is the random Ogg stream serial number.
     pub fn with_comments(comments: &[String], serial: u32) -> io::Result<Self> {
         let (encoder, before) = encoder().map_err(io::Error::other)?;
         let mut pages = Pages { writer: PacketWriter::new(Vec::new()), serial };
@@ -141,7 +141,7 @@ impl OpusWriter {
         let mut head = b"OpusHead\x01\x02".to_vec();
         head.extend(skipped.to_le_bytes());
         head.extend(SAMPLE_RATE.to_le_bytes());
-        // No gain, and two channels in the usual order.
+        // Zero gain, and channel mapping family 0.
         head.extend([0, 0, 0]);
         pages.add(head, PacketWriteEndInfo::EndPage, 0)?;
 
@@ -158,12 +158,12 @@ impl OpusWriter {
         Ok(Self { encoder, pages, waiting: Vec::new(), before: u64::from(before), samples: 0, packets: 0 })
     }
 
-    /// Adds sound: a sample for each channel in turn. Returns the next bytes of the file, perhaps none.
+    /// Adds interleaved samples. Returns the next bytes of the file, possibly none.
     pub fn write(&mut self, sound: &[i16]) -> io::Result<Vec<u8>> {
         self.waiting.extend_from_slice(sound);
         self.samples += u64::try_from(sound.len() / 2).unwrap_or(0);
         let waiting = std::mem::take(&mut self.waiting);
-        // The last packet is made at the end, so something always waits for it.
+        // Always keep some samples back, so that `finish` can write the final packet.
         let ready = waiting.len().saturating_sub(1) / (2 * FRAME) * (2 * FRAME);
         let (ready, rest) = waiting.split_at(ready);
         for frame in ready.chunks_exact(2 * FRAME) {
@@ -175,7 +175,7 @@ impl OpusWriter {
 
     /// Ends the file. Returns its last bytes.
     pub fn finish(mut self) -> io::Result<Vec<u8>> {
-        // The encoder is late by `before`: so much silence brings out the last sound.
+        // Append `pre_skip` samples of silence to flush the encoder's lookahead.
         let behind = usize::try_from(self.before).unwrap_or(0);
         let mut rest = std::mem::take(&mut self.waiting);
         rest.resize((rest.len() + 2 * behind).next_multiple_of(2 * FRAME), 0);
@@ -188,7 +188,7 @@ impl OpusWriter {
         Ok(std::mem::take(self.pages.writer.inner_mut()))
     }
 
-    /// Adds a packet. The last one ends where the sound does.
+    /// Encodes a packet. For the last one, `end` trims the padding.
     fn add(&mut self, frame: &[i16], end: Option<u64>) -> io::Result<()> {
         let packet = self.encoder.encode_vec(frame, PACKET_BYTES);
         let packet = packet.map_err(io::Error::other)?;
@@ -224,8 +224,8 @@ impl OpusReader {
         Ok(Self { packets: packets.collect::<io::Result<_>>()?, pre_skip })
     }
 
-    /// `count` samples per channel from sample `first` on, interleaved in A-law like a passage.
-    /// `None` if the file does not have them.
+    /// Decodes `count` samples per channel from sample `first`, as interleaved A-law like a recording chunk. `None` if
+    /// out of range.
     pub fn decode(&self, first: usize, count: usize) -> Option<Vec<u8>> {
         let first = first + self.pre_skip;
         let start = (first / FRAME).saturating_sub(Self::PRE_ROLL);
@@ -239,7 +239,7 @@ impl OpusReader {
     }
 }
 
-/// An encoder, and the samples by which it is late.
+/// An encoder and its lookahead in samples.
 fn encoder() -> ::opus::Result<(Encoder, u32)> {
     let mut encoder = Encoder::new(SAMPLE_RATE, Channels::Stereo, Application::Voip)?;
     encoder.set_bitrate(Bitrate::Bits(BITS))?;
@@ -251,7 +251,7 @@ fn encoder() -> ::opus::Result<(Encoder, u32)> {
 mod tests {
     use super::*;
 
-    /// A file with these samples in both channels, written in pieces.
+    /// A file with these samples in both channels, written in chunks.
     fn file(sound: &[i16]) -> Vec<u8> {
         let mut file = OpusWriter::with_comments(&["TITLE=a call".to_owned()], 1).expect("memory");
         let mut bytes = Vec::new();
@@ -266,7 +266,7 @@ mod tests {
     #[test]
     fn written_sound_is_read_with_its_length_and_place() {
         for samples in [1, 100, 160, 8_000, 8_100, 100_000] {
-            // Silence, and from the middle on a tone of 400 Hz.
+            // Silence, then a 400 Hz tone from the midpoint.
             let sample = |n: usize| match n * 2 < samples {
                 true => 0.0,
                 false => (n as f64 / 20.0 * std::f64::consts::TAU).sin() * 8_000.0,

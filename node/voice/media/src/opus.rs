@@ -1,8 +1,7 @@
-//! Opus (RFC 6716, RFC 7587) as a leg has it: one channel, and a whole packet at once.
+//! Mono Opus (RFC 6716, RFC 7587) for legs, a whole packet at a time.
 //!
-//! The library converts between the engine's 8,000 samples a second and those of a packet by itself.
-//! A packet lasts up to 120 ms. It may repeat the sound of the one before it in fewer bits, so that
-//! a lost packet is still heard.
+//! libopus resamples to and from the engine's 8 kHz itself. A packet holds up to 120 ms, and may carry in-band FEC for
+//! the previous one.
 
 use ::opus::{Application, Bitrate, Channels, Repacketizer};
 
@@ -10,25 +9,25 @@ use crate::clip::SAMPLE_RATE;
 use crate::limits;
 
 pub(crate) const PACKET_MAX: usize = 960;
-/// Samples that one call of the library can encode, from 120 down to 2.5 ms.
+/// Frame sizes that libopus can encode, from 120 down to 2.5 ms.
 const LENGTHS: [usize; 9] = [960, 800, 640, 480, 320, 160, 80, 40, 20];
 /// Frames that fit into a packet.
 const FRAMES_MAX: usize = 48;
 
-/// Bits a second. Telephone sound gains hardly anything from more.
+/// In bit/s. Narrowband speech gains little from more.
 const BITS: i32 = 24_000;
-/// Work that the encoder takes on, from 0 to 10. Telephone sound hardly gains from more.
+/// From 0 to 10. Narrowband speech gains little from more.
 const COMPLEXITY: i32 = 5;
-/// Losses that the encoder prepares for, in percent. Only with some does it repeat sound.
+/// Expected packet loss. The encoder adds FEC only if this is above zero.
 const LOSSES: i32 = 5;
 
 #[derive(Debug)]
 pub(crate) struct Encoder {
-    /// `None` if there was no memory for it. Then nothing is sent.
+    /// `None` if allocation failed; then nothing is sent.
     state: Option<::opus::Encoder>,
-    /// Joins frames to a packet where the sound has a length that none of them has.
+    /// Combines frames when a packet's duration is not a valid frame size.
     joiner: Option<Repacketizer>,
-    /// The samples of the next packet so far.
+    /// Samples buffered for the next packet.
     sound: Vec<i16>,
 }
 
@@ -37,7 +36,7 @@ impl Encoder {
         Self { state: encoder().ok(), joiner: None, sound: Vec::with_capacity(PACKET_MAX) }
     }
 
-    /// Adds a sample to the next packet. What is too long for one is dropped.
+    /// Buffers a sample, dropping any beyond the maximum packet duration.
     pub(crate) fn push(&mut self, sample: i16) {
         if self.sound.len() < PACKET_MAX {
             self.sound.push(sample);
@@ -65,7 +64,7 @@ impl Encoder {
         if length >= sound.len() {
             return state.encode(sound, packet).ok();
         }
-        // Phones with G.711 may send 30 ms at once, for example.
+        // For example, G.711 phones may send 30 ms packets.
         let (mut bytes, mut end) = ([0; limits::DATAGRAM_MAX], 0);
         let mut ends = [0; FRAMES_MAX];
         for (frame, place) in sound.chunks_exact(length).zip(&mut ends) {
@@ -96,7 +95,7 @@ fn encoder() -> ::opus::Result<::opus::Encoder> {
 
 #[derive(Debug)]
 pub(crate) struct Decoder {
-    /// `None` if there was no memory for it. Then the far end is silent.
+    /// `None` if allocation failed; then the output is silence.
     state: Option<::opus::Decoder>,
 }
 
@@ -105,13 +104,12 @@ impl Decoder {
         Self { state: ::opus::Decoder::new(SAMPLE_RATE, Channels::Mono).ok() }
     }
 
-    /// Reads a packet. The sound of a damaged one is guessed from the sound before it.
+    /// Decodes a packet, or conceals it if it is corrupt.
     pub(crate) fn decode_packet(&mut self, packet: &[u8], sound: &mut Vec<i16>) {
         self.decode(packet, false, sound);
     }
 
-    /// Makes the sound of a lost packet from the one behind it: what that repeats of it or, if that
-    /// repeats nothing, a guess.
+    /// Recovers a lost packet from the FEC in the next one, or conceals it if there is none.
     pub(crate) fn decode_fec(&mut self, next: &[u8], sound: &mut Vec<i16>) {
         self.decode(next, true, sound);
     }
@@ -127,7 +125,7 @@ impl Decoder {
         }
     }
 
-    /// Runs the codec's packet loss concealment. If that fails, `sound` stays as it is.
+    /// Runs the codec's packet loss concealment. If that fails, `pcm` is unchanged.
     pub(crate) fn conceal(&mut self, sound: &mut [i16]) {
         if let Some(state) = &mut self.state {
             let _ = state.decode(&[], sound, false);
@@ -135,7 +133,7 @@ impl Decoder {
     }
 }
 
-/// Samples of a packet, as its first bytes say; 0 if it is none.
+/// A packet's duration in samples, from its TOC byte; 0 if invalid.
 pub(crate) fn sample_count(packet: &[u8]) -> usize {
     ::opus::packet::get_nb_samples(packet, SAMPLE_RATE).unwrap_or(0)
 }
@@ -146,7 +144,7 @@ mod tests {
     use proptest::prelude::*;
     use std::f64::consts::TAU;
 
-    /// A tone of 400 Hz, which has 20 samples in a period.
+    /// A 400 Hz tone: 20 samples per period.
     fn tone(samples: usize) -> Vec<i16> {
         let sample = |n: usize| (n as f64 / 20.0 * TAU).sin() * 8_000.0;
         (0..samples).map(|n| sample(n) as i16).collect()

@@ -1,43 +1,39 @@
-//! The RTP stream we send on a leg: one SSRC, with sequence number and timestamp continuing
-//! whatever the source of the audio is.
+//! A leg's outbound RTP stream: one SSRC with continuous sequence numbers and timestamps, whatever the audio source.
 //!
-//! The phone receives one stream for the whole call. Each feed (a relayed source, a player,
-//! digits) is mapped into it by offsets that are chosen anew when the feed changes; the first
-//! packet of a new feed carries the marker. Loss and reordering of a relayed source remain
-//! visible in the sequence numbers, so that the phone can conceal them (RFC 3550 §5.1).
-//! Packets that this node withholds, as during a hold, leave no gap: the phone would report them
-//! as lost.
+//! Each feed (a relayed source, playback, DTMF) is mapped into the stream by offsets that are recomputed when the feed
+//! changes; the first packet of a new feed carries the marker. Loss and reordering in a relayed source stay visible in
+//! the sequence numbers, so that the far end can conceal them (RFC 3550 §5.1). Packets that this node withholds, as
+//! during hold, leave no gap, which the far end would report as loss.
 
 use std::time::{Duration, Instant};
 
 use crate::types::LegKey;
 
-/// If the sequence number of a relayed source jumps by more than this, the source started anew.
+/// A larger jump in a relayed sequence number means that the source restarted.
 const SEQUENCE_JUMP_MAX: i16 = 3_000;
-/// A relayed timestamp may differ from the elapsed time by this much (2 s). Beyond it the sender
-/// started anew, and so does the mapping.
+/// Maximum difference between a relayed timestamp and the elapsed time (2 s). Beyond it the sender has restarted, and
+/// the offsets are recomputed.
 const TIMESTAMP_JUMP_MAX: i64 = 16_000;
 
-/// Sequence and timestamp of everything sent on a leg.
+/// Assigns sequence numbers and timestamps to everything sent on a leg.
 #[derive(Debug)]
 pub(crate) struct OutgoingStream {
     ssrc: u32,
-    /// Highest sequence number and timestamp sent so far, and when. For a frame of our own that is the time
-    /// at which it was due.
+    /// The highest sequence number and timestamp sent, and when. For a generated frame, that is its due time.
     sequence: u16,
     timestamp: u32,
     at: Option<Instant>,
-    /// Samples of the last packet sent.
+    /// Duration of the last packet sent, in samples.
     frame: u32,
     feed: Feed,
-    /// The first timestamp, and its time. They say which timestamp belongs to the present.
+    /// The first timestamp and its time, which anchor the RTP clock to real time.
     first: Option<(u32, Instant)>,
 }
 
 #[derive(Debug)]
 enum Feed {
     Nothing,
-    /// Frames that we originate; packets follow each other without gaps.
+    /// Locally generated frames, without gaps.
     Own,
     Relay(Relay),
 }
@@ -48,8 +44,7 @@ struct Relay {
     stream: u32,
     sequence_offset: u16,
     timestamp_offset: u32,
-    /// Highest sequence number of the source, and by how much it advanced since
-    /// `sequence_offset` was chosen.
+    /// The source's highest sequence number, and its advance since `sequence_offset` was set.
     highest: u16,
     advanced: u32,
     /// [`RelayedPacket::count`] of the latest packet.
@@ -62,12 +57,12 @@ struct Relay {
     event: Option<(u32, u32)>,
 }
 
-/// Where a packet stands in the outgoing stream.
+/// A packet's position in the outgoing stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct RtpPosition {
     pub(crate) sequence: u16,
     pub(crate) timestamp: u32,
-    /// First packet of its feed, or first audio after audio that was withheld.
+    /// The first packet of its feed, or the first audio after withheld packets.
     pub(crate) first: bool,
 }
 
@@ -75,8 +70,7 @@ pub(crate) struct RtpPosition {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RelayedPacket {
     pub(crate) from: LegKey,
-    /// Packets that the leg `from` has received so far. If it rises by more than one, packets
-    /// were withheld.
+    /// Packets received by `from` so far. An increase of more than one means that packets were withheld.
     pub(crate) count: u64,
     /// Changes whenever the source restarts.
     pub(crate) stream: u32,
@@ -99,7 +93,7 @@ impl OutgoingStream {
         self.sequence
     }
 
-    /// The timestamp that belongs to `now`, for RTCP sender reports.
+    /// The RTP timestamp at `now`, for RTCP sender reports.
     pub(crate) fn timestamp_at(&self, now: Instant) -> u32 {
         self.timestamp.wrapping_add(self.since(now))
     }
@@ -109,16 +103,16 @@ impl OutgoingStream {
         self.feed = Feed::Nothing;
     }
 
-    /// Notes that there is something of our own to send again. If the last frame is over, the next one begins a new feed, so
-    /// that the time of the pause counts in its timestamp (RFC 3550 §5.1). Otherwise a phone would take it for one that is
-    /// late by as much. There is no pause if another thread goes on with the leg.
+    /// Called when local output resumes. If the last frame has ended, the next starts a new feed, so that its timestamp
+    /// includes the pause (RFC 3550 §5.1); otherwise the far end would treat it as late. Moving to another worker is
+    /// not a pause.
     pub(crate) fn resume(&mut self, now: Instant) {
         if matches!(self.feed, Feed::Own) && self.since(now) > self.frame {
             self.feed = Feed::Nothing;
         }
     }
 
-    /// Places the next frame that we originate; `samples` long, and due at this time.
+    /// Assigns the position of the next generated frame.
     pub(crate) fn next_frame(&mut self, samples: u32, due: Instant) -> RtpPosition {
         let first = !matches!(self.feed, Feed::Own);
         let timestamp = if first { self.fresh(due) } else { self.timestamp.wrapping_add(self.frame) };
@@ -131,9 +125,8 @@ impl OutgoingStream {
         RtpPosition { sequence: self.sequence, timestamp, first }
     }
 
-    /// Places a further packet of the telephone event begun with [`OutgoingStream::next_frame`]: the timestamp
-    /// stays (RFC 4733 §2.5.1.2). The event's length counts as the frame, so that audio continues
-    /// after it.
+    /// Assigns the position of another packet of the telephone event started with [`OutgoingStream::next_frame`]. The
+    /// timestamp is unchanged (RFC 4733 §2.5.1.2), and audio resumes after the event's duration.
     pub(crate) fn continue_event(&mut self, samples: u32, due: Instant) -> RtpPosition {
         self.sequence = self.sequence.wrapping_add(1);
         self.frame = samples;
@@ -141,9 +134,9 @@ impl OutgoingStream {
         RtpPosition { sequence: self.sequence, timestamp: self.timestamp, first: false }
     }
 
-    /// True if the first frame of a noise is not needed yet, because the stream is ahead of the time: somebody spoke
-    /// again before the last frame of noise was over, or packets came late, behind noise that was sent in their
-    /// place. Otherwise the delay would grow with each pause.
+    /// True if comfort noise should not start yet because the stream is ahead of real time: speech resumed before the
+    /// last noise frame ended, or late packets followed noise sent in their place. Otherwise the delay would grow with
+    /// every pause.
     pub(crate) fn should_defer_noise(&mut self, samples: u32, now: Instant) -> bool {
         if matches!(self.feed, Feed::Own) {
             return false;
@@ -151,21 +144,22 @@ impl OutgoingStream {
         let Some((timestamp, at)) = self.first else {
             return false;
         };
-        // The time that belongs to the last timestamp.
+        // The nominal time of the last timestamp.
         let on_time = at + duration(self.timestamp.wrapping_sub(timestamp));
         if on_time + duration(self.frame) >= now + duration(samples) {
             return true;
         }
+        // Measure the pause from the nominal time, so that the noise puts the timestamps back in line with real time.
         self.at = Some(on_time);
         false
     }
 
-    /// Lets our own timestamp advance over frames that are not sent.
+    /// Advances the timestamp over frames that are not sent.
     pub(crate) fn skip(&mut self, samples: u32) {
         self.frame = self.frame.wrapping_add(samples);
     }
 
-    /// Places a relayed packet. `None` for one that is older than its feed.
+    /// Maps a relayed packet into the stream. `None` if it predates its feed.
     pub(crate) fn relay(&mut self, packet: &RelayedPacket, now: Instant) -> Option<RtpPosition> {
         if let Feed::Relay(relay) = &mut self.feed
             && relay.continues(packet, now)
@@ -173,9 +167,11 @@ impl OutgoingStream {
             let step = packet.sequence.wrapping_sub(relay.highest) as i16;
             relay.has_withheld |= packet.count > relay.count + 1;
             relay.count = packet.count;
+            // Withheld packets must not look like loss. Only a packet that advances the sequence can close their gap;
+            // rebasing on a reordered one would leave another.
             let resumes = step > 0 && std::mem::take(&mut relay.has_withheld);
             if resumes {
-                // The timestamps keep their offset, so that a key in progress stays one key.
+                // Keep the timestamp offset, so that a digit in progress stays one digit.
                 let next = self.sequence.wrapping_add(1);
                 relay.sequence_offset = next.wrapping_sub(packet.sequence);
                 relay.highest = packet.sequence;
@@ -195,6 +191,8 @@ impl OutgoingStream {
             if !packet.audio {
                 relay.event = Some((packet.timestamp, timestamp));
             }
+            // The marker starts a talkspurt (RFC 3551 §4.1), so it is set only if the withheld packets left a timestamp
+            // gap.
             let leaps = timestamp != self.timestamp.wrapping_add(self.frame);
             self.note(sequence, timestamp, packet.samples, now);
             return Some(RtpPosition { sequence, timestamp, first: resumes && packet.audio && leaps });
@@ -202,8 +200,8 @@ impl OutgoingStream {
         Some(self.begin_relay(packet, now))
     }
 
-    /// Places the first packet of a relayed feed. A digit that spans a restart keeps its timestamp, so that it stays
-    /// one digit.
+    /// Maps the first packet of a relayed feed. A digit that spans a restart keeps its timestamp, so that it stays one
+    /// digit.
     fn begin_relay(&mut self, packet: &RelayedPacket, now: Instant) -> RtpPosition {
         let sequence = self.sequence.wrapping_add(1);
         let old = match &self.feed {
@@ -235,8 +233,8 @@ impl OutgoingStream {
         RtpPosition { sequence, timestamp, first }
     }
 
-    /// The place that the packet behind this one will get, if it follows without a gap. `None` unless this one is the
-    /// last that was relayed, and the highest.
+    /// The position of the packet that directly follows this one. `None` unless this is the latest and highest relayed
+    /// packet.
     pub(crate) fn position_after(&self, packet: &RelayedPacket) -> Option<RtpPosition> {
         let Feed::Relay(relay) = &self.feed else {
             return None;
@@ -252,6 +250,8 @@ impl OutgoingStream {
     }
 
     fn note(&mut self, sequence: u16, timestamp: u32, samples: u32, now: Instant) {
+        // A reordered packet must not move the stream backwards, or the next feed would reuse its sequence numbers and
+        // timestamps.
         if (sequence.wrapping_sub(self.sequence) as i16) > 0 {
             self.sequence = sequence;
         }
@@ -263,8 +263,7 @@ impl OutgoingStream {
         }
     }
 
-    /// The timestamp of a feed that begins now: after everything sent, and advanced by the time
-    /// that passed.
+    /// The first timestamp of a new feed: after everything sent, and advanced by the elapsed time.
     fn fresh(&self, now: Instant) -> u32 {
         self.timestamp.wrapping_add(self.since(now).max(self.frame))
     }
@@ -292,6 +291,8 @@ impl Relay {
             return false;
         }
         match self.audio {
+            // Compare with the elapsed time, because silence suppression also makes timestamps jump. Telephone events
+            // repeat theirs, so they are not checked.
             Some((timestamp, at)) if packet.audio && step > 0 => {
                 let sent = i64::from(packet.timestamp.wrapping_sub(timestamp) as i32);
                 let passed = i64::from(duration_to_samples(now.saturating_duration_since(at)));
@@ -302,12 +303,12 @@ impl Relay {
     }
 }
 
-/// The time that so many samples at 8 kHz last.
+/// The duration of `samples` at 8 kHz.
 pub(crate) fn duration(samples: u32) -> Duration {
     Duration::from_micros(u64::from(samples) * 125)
 }
 
-/// Samples at 8 kHz in this time; wraps as timestamps do.
+/// Converts a duration to samples at 8 kHz, wrapping like a timestamp.
 pub(crate) fn duration_to_samples(time: Duration) -> u32 {
     (time.as_micros() * 8 / 1_000) as u32
 }
@@ -403,7 +404,7 @@ mod tests {
         assert_eq!(jumped.timestamp, a.timestamp + 160);
         let sequence = out.relay(&packet(A, 30_000, 900_160), ms(now, 40)).expect("jumped");
         assert_eq!((sequence.first, sequence.sequence), (true, a.sequence + 2));
-        // Silence suppression: the timestamp advances with the time, so this is no new start.
+        // Silence suppression: the timestamp follows real time, so this is not a restart.
         let pause = packet(A, 30_001, 900_160 + 80_000);
         assert!(!out.relay(&pause, ms(now, 10_040)).expect("after a pause").first);
     }
@@ -411,14 +412,14 @@ mod tests {
     #[test]
     fn delay_does_not_change_with_the_number_of_pauses() {
         let start = Instant::now();
-        // Milliseconds until a pause is noticed, and for which the network holds the next words back.
+        // Milliseconds to detect a pause, and the network delay of the next talkspurt.
         for (unnoticed, held_back) in [(0, 0), (80, 0), (0, 120)] {
             let mut out = OutgoingStream::new(1, 10, 0);
             let mut time: u32 = 0;
             let mut sequence = 0;
             let mut ahead = Vec::new();
             for _ in 0..100 {
-                // Ten packets of speech, then noise until somebody speaks again in the middle of a frame.
+                // Ten packets of speech, then noise until speech resumes in mid-frame.
                 let first = time + held_back;
                 for _ in 0..10 {
                     sequence += 1;
@@ -449,7 +450,7 @@ mod tests {
     fn noise_behind_a_relayed_key_does_not_overlap_it() {
         let start = Instant::now();
         let mut out = OutgoingStream::new(1, 10, 0);
-        // All packets of a key have the timestamp of its beginning.
+        // All packets of an event carry its start timestamp.
         let key = |sequence: u16| RelayedPacket { audio: false, ..packet(A, sequence, 5_000) };
         let first = out.relay(&key(0), start).expect("it begins");
         for sequence in 1..9_u16 {

@@ -1,4 +1,4 @@
-//! Cuts a clip into frames: played once, looped without a gap, or for a limited time.
+//! Splits a clip into frames: once, looped seamlessly, or for a limited time.
 
 use crate::coder::Encoder;
 use crate::command::Playback;
@@ -20,8 +20,8 @@ impl Player {
         self.playback.token
     }
 
-    /// Fills a frame; the last frame is completed with silence. Returns how many samples came
-    /// from the clip (0 means there is nothing to send) and whether more follow.
+    /// Fills a frame, padding the last one with silence. Returns the number of clip samples (0 means nothing to send)
+    /// and whether more follow.
     pub(crate) fn fill(&mut self, encoder: &mut Encoder, frame: &mut [u8]) -> (usize, bool) {
         let mut filled = 0;
         while filled < frame.len() && self.more() {

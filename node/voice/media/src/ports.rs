@@ -21,10 +21,10 @@ use crate::types::PortPriority;
 pub(crate) struct PortPool {
     first: u16,
     pairs: usize,
-    /// Most pairs in use at once, over all addresses.
+    /// Maximum pairs in use over all addresses.
     in_use_max: usize,
-    /// The addresses among which the pairs are divided, in their order. Any other address may use
-    /// all pairs, and so may these if there are fewer pairs than addresses.
+    /// The addresses that the range is partitioned among, in order. Other addresses may use the whole range, as may
+    /// these if there are fewer pairs than addresses.
     divided: Mutex<Vec<IpAddr>>,
     pools: Mutex<HashMap<IpAddr, Pool>>,
 }
@@ -33,14 +33,14 @@ pub(crate) struct PortPool {
 struct Pool {
     taken: Vec<bool>,
     in_use: usize,
-    /// The next search starts here, behind the last pair given. A port just closed so rests as
-    /// long as possible, and late packets of its old call reach no new call.
+    /// The next search starts here, after the last allocation. A freed port thus stays idle as long as possible, so
+    /// that late packets do not reach a new call.
     next: usize,
-    /// Pairs kept for legs that may be taken over with them, and until when.
+    /// Pairs reserved for legs that may fail over with them, and the expiry.
     wanted: Option<(HashSet<usize>, Instant)>,
 }
 
-/// One even port and its odd neighbour, reserved until dropped.
+/// An even/odd port pair, held until dropped.
 #[derive(Debug)]
 pub(crate) struct PortLease {
     pool: Arc<PortPool>,
@@ -50,8 +50,7 @@ pub(crate) struct PortLease {
 }
 
 impl PortPool {
-    /// `in_use_max` is the number of pairs that can be in use at once. `None` when the range
-    /// holds no pair.
+    /// `in_use_max` caps the pairs in use. `None` if the range contains no pair.
     pub(crate) fn new(range: &RangeInclusive<u16>, in_use_max: usize) -> Option<Arc<Self>> {
         let first = range.start().checked_next_multiple_of(2)?;
         let pairs = usize::from(range.end().checked_sub(first)?).div_ceil(2);
@@ -65,7 +64,7 @@ impl PortPool {
         self.pairs.min(self.in_use_max)
     }
 
-    /// Divides the pairs among these addresses. Pairs in use stay with whom they are.
+    /// Partitions the pairs among these addresses. Existing leases are unaffected.
     pub(crate) fn partition(&self, addresses: Vec<IpAddr>) {
         *self.divided.lock() = addresses;
     }
@@ -106,7 +105,7 @@ impl PortPool {
         self.pools.lock().values().map(|pool| pool.in_use).sum()
     }
 
-    /// The next free pair of this address. For an ordinary leg some pairs are left over.
+    /// Allocates the next free pair of this address. Ordinary legs leave the emergency reserve untouched.
     pub(crate) fn allocate(self: &Arc<Self>, local: IpAddr, need: PortPriority) -> Result<PortLease, OpenError> {
         let part = self.part_of(local);
         let pairs = part.len();
@@ -127,8 +126,7 @@ impl PortPool {
             let mut free = (0..pairs)
                 .map(|step| part.start + (next + step) % pairs)
                 .filter(|index| pool.taken.get(*index) == Some(&false));
-            // Prefer a pair that no taken-over leg may need: those legs may never come, this one
-            // is here.
+            // Prefer an unreserved pair, but use a reserved one rather than fail: its leg may never arrive.
             let index = free.clone().find(|index| !wanted(index));
             let index = index.or_else(|| free.next());
             let index = index.ok_or(OpenError::PortsExhausted { local, pairs })?;
@@ -137,9 +135,8 @@ impl PortPool {
         })
     }
 
-    /// Keeps pairs of an address for legs that will be taken over with them, until `PORTS_KEPT`
-    /// has passed. Other legs get them only when no other pair is left. Replaces the pairs kept
-    /// before.
+    /// Reserves pairs for legs that will fail over with them, for `ttl`. Other legs get them only as a last resort.
+    /// Replaces the previous reservation.
     pub(crate) fn reserve(
         self: &Arc<Self>,
         local: IpAddr,
@@ -159,9 +156,8 @@ impl PortPool {
         (offset % 2 == 0 && index < self.pairs).then_some(index)
     }
 
-    /// Takes exactly this pair, for a call that is taken over with its ports. The search for
-    /// other pairs does not continue from here, because the next call taken over probably needs
-    /// the next pair.
+    /// Allocates exactly this pair, for a call that fails over with its ports. The round-robin cursor is not moved
+    /// here, because the next call to fail over probably needs the next pair.
     pub(crate) fn allocate_port(self: &Arc<Self>, local: IpAddr, port: u16) -> Result<PortLease, OpenError> {
         let index = self.index_of(port);
         let index = index.ok_or(OpenError::PortOutOfRange(port))?;
@@ -202,8 +198,7 @@ impl PortPool {
         Ok(pools.entry(local).or_insert_with(|| Pool {
             taken: vec![false; self.pairs],
             in_use: 0,
-            // Start at a random place. The previous holder of this address began elsewhere, and
-            // legs taken over from it need their own ports.
+            // Start at a random offset, to avoid the ports of legs that fail over from this address's previous owner.
             next: usize::try_from(RandomState::new().hash_one(local)).unwrap_or(0) % self.pairs,
             wanted: None,
         }))
@@ -211,8 +206,7 @@ impl PortPool {
 }
 
 impl Pool {
-    /// Free pairs of a part. The number in use does not tell: legs from before a division may have
-    /// pairs of other parts.
+    /// Free pairs in a partition. `in_use` is not enough: legs from before partitioning may hold pairs elsewhere.
     fn free_in(&self, part: &Range<usize>) -> usize {
         let pairs = self.taken.get(part.clone()).unwrap_or_default();
         pairs.iter().filter(|taken| !**taken).count()
@@ -330,14 +324,14 @@ mod tests {
             assert_eq!(pool.port_partition(part, 2), Some(ports.clone()));
             let taken = || pool.allocate(local, PortPriority::Urgent).ok();
             let leases: Vec<PortLease> = std::iter::from_fn(taken).collect();
-            // The pair that the second address had before may be one of its part.
+            // The pair leased before partitioning may lie in the second partition.
             assert!((24..=25).contains(&leases.len()), "{}", leases.len());
             assert!(leases.iter().all(|lease| ports.contains(&lease.port())));
             assert!(leases.iter().all(|lease| pool.has_port(local, lease.port())));
         }
         assert!(!pool.has_port(first, 20_050) && !pool.has_port(second, 20_048));
         assert!(pool.has_port(other, 20_048) && pool.has_port(other, 20_050));
-        // A call keeps its port, wherever it is.
+        // A specific port can be allocated regardless of partition.
         let port = held.port();
         drop(held);
         pool.allocate_port(second, port).expect("free");

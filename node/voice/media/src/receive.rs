@@ -1,11 +1,10 @@
-//! Reception statistics of one source: loss (RFC 3550 A.1, A.3) and jitter (A.8).
+//! Reception statistics: loss (RFC 3550 A.1, A.3) and jitter (A.8).
 //!
-//! Sums survive a change of source; the report block covers the present source only.
+//! Totals survive a change of source; the report block covers only the current source.
 
 use std::time::Instant;
 
-/// A sequence number that jumps by up to this much means loss or reordering; a larger jump is a
-/// new start.
+/// A sequence jump up to this size is loss or reordering; a larger one is a restart.
 const JUMP_MAX: i32 = 3_000;
 
 #[derive(Debug, Default)]
@@ -27,7 +26,7 @@ struct Source {
     reported: (i64, i64),
 }
 
-/// The figures of a reception report block (RFC 3550 §6.4.1).
+/// A reception report block (RFC 3550 §6.4.1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct ReceptionReport {
     pub(crate) ssrc: u32,
@@ -78,6 +77,7 @@ impl ReceptionStats {
     /// Packets lost over all sources.
     pub(crate) fn lost(&self) -> u64 {
         let now = self.source.as_ref().map_or(0, Source::lost);
+        // Duplicates can make the loss negative (RFC 3550 §6.4.1), which counts as none.
         self.lost_before.saturating_add(u64::try_from(now).unwrap_or(0))
     }
 
@@ -86,7 +86,7 @@ impl ReceptionStats {
         self.source.as_ref().map_or(self.jitter_before, |source| source.jitter >> 4)
     }
 
-    /// The report about the present source; begins a new reporting interval.
+    /// The report for the current source. Starts a new reporting interval.
     pub(crate) fn report(&mut self) -> Option<ReceptionReport> {
         let source = self.source.as_mut()?;
         let expected = source.expected();
@@ -121,8 +121,7 @@ impl Source {
             let arrival = now.saturating_duration_since(then).as_micros() * 8 / 1_000;
             let arrival = i64::try_from(arrival).unwrap_or(i64::MAX);
             let sent = i64::from(timestamp.wrapping_sub(timestamp_then) as i32);
-            // Cap the difference: a pause or a jump of the sender's clock is no jitter of the
-            // network.
+            // Cap the difference: a pause or a jump in the sender's clock is not network jitter.
             let difference = arrival.saturating_sub(sent).unsigned_abs().min(8_000) as u32;
             let jitter = self.jitter;
             self.jitter = jitter.saturating_add(difference) - ((jitter + 8) >> 4);

@@ -1,4 +1,4 @@
-//! Packets that a leg has accepted, on their way to other legs.
+//! Packets that a leg has accepted, as passed to their consumers.
 
 use std::time::{Duration, Instant};
 
@@ -7,7 +7,7 @@ use crate::limits;
 use crate::rtp::Packet;
 use crate::types::Codec;
 
-/// Samples that a packet without sound stands for.
+/// Nominal duration of a packet without audio, in samples.
 const NO_SOUND: usize = 160;
 
 /// When and in what order a packet arrived.
@@ -49,21 +49,21 @@ impl OwnedPacket {
     }
 }
 
-/// A packet to be relayed. Its timestamp is in the engine's steps.
+/// A packet to be relayed. Its timestamp uses the engine's 8 kHz clock.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum ReceivedPacket<'a> {
     Audio(Codec, Packet<'a>),
-    /// A packet of Opus that was lost. It has its place, and the payload of the one behind it.
+    /// A lost Opus packet: its own position, with the next packet's payload for FEC.
     Lost(Packet<'a>),
-    /// Audio in which a key sounds.
+    /// Audio that contains an in-band digit.
     Tone(Codec, Packet<'a>),
-    /// Audio while a key is pressed that comes as an event.
+    /// Audio to replace with silence, because a digit is sent as an event or withheld.
     Muted(Codec, Packet<'a>),
-    /// Nobody speaks at the far end from now on. The payload describes the background there.
+    /// A comfort noise packet (RFC 3389), which starts a pause.
     Pause(Packet<'a>),
-    /// A key, with the clock rate of its length.
+    /// A telephone event, with the clock rate of its duration.
     Event(u32, Packet<'a>),
-    /// A datagram of fax, which is no RTP.
+    /// A UDPTL fax datagram.
     Fax(&'a [u8]),
 }
 
@@ -96,6 +96,7 @@ impl<'a> ReceivedPacket<'a> {
         match self {
             Self::Audio(codec, packet) => decoder.decode(*codec, packet.payload, audio),
             Self::Tone(codec, packet) | Self::Muted(codec, packet) => {
+                // The output is discarded, but G.722 and Opus need every packet to keep their state.
                 decoder.decode(*codec, packet.payload, audio);
                 audio.fill(0);
             }
@@ -113,12 +114,12 @@ impl<'a> ReceivedPacket<'a> {
         matches!(self, Self::Fax(_))
     }
 
-    /// True if it has waited too long for this worker to be relayed. Fax is of use also when it is late.
+    /// True if it has been queued too long to relay. Late fax is still useful.
     pub(crate) fn is_stale(&self, age: Duration) -> bool {
         age > limits::AUDIO_AGE_MAX && !self.is_fax()
     }
 
-    /// The packet before this one, if that was lost and this one repeats its sound.
+    /// The preceding packet, as recovered from this one's Opus FEC.
     pub(crate) fn fec_packet(&self) -> Option<Self> {
         let Self::Audio(Codec::Opus, packet) = self else {
             return None;

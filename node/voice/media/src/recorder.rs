@@ -1,13 +1,11 @@
-//! Records the sound of legs on two channels.
+//! Two-channel call recording.
 //!
-//! A thread of its own takes the sound out of the tracks of the legs (`track`) ten times a second, so that
-//! no worker works or waits for it. It gives the sound on in passages of 1.4 seconds: if the node dies, less
-//! than two seconds are lost, those included that wait for late packets, and the takeover.
-//! Two legs that are recorded stay on the relay, and legs that nobody records have no track.
+//! A dedicated thread reads the legs' tracks (`track`) ten times a second, so workers never do or wait for this work.
+//! It emits chunks of 1.4 seconds: a node crash loses less than two seconds, including the wait for late packets and
+//! the failover. Recorded legs stay on the relay path, and unrecorded legs have no track.
 //!
-//! Samples are A-law, so each passage can be played by itself. Of phones that send G.711 nothing is
-//! lost; of those that send G.722 or Opus, only the sound above 4 kHz. Keys are not in the sound, because
-//! the tracks have none.
+//! Samples are A-law, so every chunk is playable on its own. G.711 is recorded in full; G.722 and Opus lose the audio
+//! above 4 kHz. DTMF is not recorded, because the tracks omit it.
 
 use std::collections::{BTreeSet, HashMap};
 use std::io;
@@ -28,12 +26,12 @@ use crate::mix::limit_sample;
 use crate::track::TrackReader;
 use crate::types::LegKey;
 
-/// Samples of a channel that are read at once, and how long they last.
+/// Samples per channel in one read, and their duration.
 const FRAME: usize = 800;
 const FRAME_TIME: Duration = Duration::from_millis(100);
-/// Bytes of a whole passage: fourteen frames of two channels.
+/// A full chunk: fourteen frames of two channels.
 pub const PASSAGE_BYTES: usize = 2 * 14 * FRAME;
-/// Sound is read so long after its time, so that packets may be late.
+/// Audio is read with this delay, to allow for late packets.
 const SETTLED: Duration = Duration::from_millis(200);
 /// A frame that is read this late, without a stalled source, shows that the process was suspended.
 const SUSPENDED: Duration = Duration::from_millis(600);
@@ -42,7 +40,7 @@ const BACKLOG_MAX: Duration = Duration::from_millis(1_800);
 /// While a source stalls, a chunk of this age is saved incomplete, which bounds the loss at failover.
 const UNSAVED_MAX: Duration = Duration::from_millis(1_700);
 
-/// The key of a recording; its owner chooses it.
+/// Identifies a recording; chosen by its owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct RecordingKey(pub u128);
 
@@ -50,9 +48,9 @@ pub struct RecordingKey(pub u128);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RecordingChunk {
     pub key: RecordingKey,
-    /// Samples of the recording before this one, those included that are missing.
+    /// Offset in the recording, in samples, including gaps.
     pub at: u64,
-    /// A byte for the first channel, one for the second, and so on.
+    /// Interleaved two-channel A-law.
     pub sound: Vec<u8>,
 }
 
@@ -62,7 +60,7 @@ impl RecordingChunk {
     }
 }
 
-/// Records legs of an engine. Clones share it; it ends with the last one.
+/// A shared handle to the recorder, which stops when the last clone is dropped.
 #[derive(Clone)]
 pub struct Recorder {
     engine: Engine,
@@ -79,7 +77,7 @@ pub struct ChunkReceiver {
 }
 
 impl ChunkReceiver {
-    /// The next passage; waits for it. `None` once the recorder has ended and all is read.
+    /// Blocks for the next chunk. `None` once the recorder has stopped and the queue is drained.
     pub fn recv(&self) -> Option<RecordingChunk> {
         self.queue.recv().ok()
     }
@@ -93,7 +91,7 @@ impl ChunkReceiver {
 type Sources = [Vec<TrackReader>; 2];
 
 enum Order {
-    /// Begin a recording behind so many samples, or go on with other sources.
+    /// Start a recording at this sample offset, or replace its sources.
     Record(RecordingKey, u64, Sources),
     Overlay(RecordingKey, Arc<Clip>),
     Stop(RecordingKey),
@@ -107,7 +105,7 @@ impl Recorder {
         Ok((recorder, passages))
     }
 
-    /// A recorder whose thread does not run yet, and the work of that thread.
+    /// Builds a recorder and its worker without starting the thread.
     pub(crate) fn assemble(engine: &Engine, start: Instant) -> (Self, ChunkReceiver, RecorderWorker) {
         let (orders, inbox) = bounded(limits::COMMAND_QUEUE);
         let (passages, queue) = bounded(limits::PASSAGES_WAITING);
@@ -122,10 +120,10 @@ impl Recorder {
         (recorder, ChunkReceiver { queue }, takes)
     }
 
-    /// Records what the far ends of these legs say, with a list for each channel. If the recording runs
-    /// already, it goes on with these legs; otherwise it begins behind `at` samples.
+    /// Records the inbound audio of these legs, one list per channel. A running recording switches to these legs; a new
+    /// one starts at sample offset `at`.
     ///
-    /// Legs that are not open are left out: call it again when they are.
+    /// Legs that are not open are skipped, so call it again once they are.
     pub fn record(&self, key: RecordingKey, at: u64, channels: [&[LegKey]; 2]) -> Result<(), MediaError> {
         let mut recordings = self.tracks.lock();
         let tracks = recordings.entry(key).or_default();
@@ -133,6 +131,8 @@ impl Recorder {
         let mut sources = Sources::default();
         for (legs, channel) in channels.into_iter().zip(&mut sources) {
             for leg in legs.iter().collect::<BTreeSet<_>>() {
+                // A leg that stays in the recording keeps its track, with the audio not read yet. Any other gets a new
+                // one, which excludes masked audio.
                 let known = before.get(leg).or(tracks.get(leg)).cloned();
                 if let Some(track) = self.engine.attach_track(*leg, known)? {
                     channel.push(track.clone());
@@ -143,7 +143,7 @@ impl Recorder {
         self.send(Order::Record(key, at, sources))
     }
 
-    /// An order takes effect as of now, however late the thread is scheduled.
+    /// Commands are timestamped, so they take effect as of now however late the thread runs.
     fn send(&self, order: Order) -> Result<(), MediaError> {
         self.orders.send((order, Instant::now())).map_err(|_| MediaError::Stopped)
     }
@@ -154,20 +154,20 @@ impl Recorder {
         let _ = self.send(Order::Overlay(key, clip));
     }
 
-    /// Ends a recording. Its last passage follows at once. Does nothing if it does not run.
+    /// Stops a recording, if it is running, and emits its last chunk immediately.
     pub fn stop(&self, key: RecordingKey) {
         self.tracks.lock().remove(&key);
-        // Without the thread nothing runs.
+        // Without the thread, nothing is being recorded.
         let _ = self.send(Order::Stop(key));
     }
 
-    /// Passages lost since the start because nobody took them.
+    /// Chunks dropped so far because the queue was full.
     pub fn dropped(&self) -> u64 {
         self.dropped.load(Ordering::Relaxed)
     }
 }
 
-/// Where passages go. The thread never waits there.
+/// The non-blocking output queue for chunks.
 struct Outlet {
     passages: Sender<RecordingChunk>,
     dropped: Arc<AtomicU64>,
@@ -181,12 +181,12 @@ impl Outlet {
     }
 }
 
-/// The recordings that run.
+/// The recorder thread's state.
 pub(crate) struct RecorderWorker {
     orders: Receiver<(Order, Instant)>,
     outlet: Outlet,
     running: HashMap<RecordingKey, Take>,
-    /// When their sound is read next.
+    /// The time of the next read.
     next: Instant,
 }
 
@@ -213,7 +213,7 @@ impl RecorderWorker {
         }
     }
 
-    /// Pending orders come first, so that no frame after a pause or stop is read.
+    /// Pending commands run first, so that no frame after a pause or stop is read.
     fn catch_up(&mut self, now: Instant) {
         for _ in 0..self.orders.len() {
             if let Ok((order, issued)) = self.orders.try_recv() {
@@ -223,7 +223,7 @@ impl RecorderWorker {
         self.read(now);
     }
 
-    /// Does everything that there is to do at a simulated time. It does not wait.
+    /// Runs one non-blocking round at a virtual time.
     pub(crate) fn step_at(&mut self, now: Instant) {
         while let Ok((order, _)) = self.orders.try_recv() {
             self.obey(order, now, now);
@@ -235,6 +235,7 @@ impl RecorderWorker {
         match order {
             Order::Record(key, at, sources) => match self.running.get_mut(&key) {
                 Some(take) => {
+                    // Read the old sources up to the switch first, or the audio within `READ_DELAY` would be lost.
                     take.read(now, Some(issued), &self.outlet);
                     take.sources = sources;
                 }
@@ -265,23 +266,22 @@ impl RecorderWorker {
     }
 }
 
-/// A recording that runs.
 struct Take {
     key: RecordingKey,
     sources: Sources,
-    /// A clip for the first channel, and the next sample of it.
+    /// A clip for the first channel, and the position in it.
     overlay: Option<(Arc<Clip>, usize)>,
     /// When the next frame ends.
     due: Instant,
-    /// That frame waits for a stalled source.
+    /// The next frame is waiting for a stalled source.
     is_waiting: bool,
     /// No frame has been read yet.
     is_new: bool,
     /// The latest frame was skipped.
     is_in_gap: bool,
-    /// Samples before those in `sound`.
+    /// Sample offset of `audio` in the recording.
     at: u64,
-    /// The passage that is being made.
+    /// The chunk being built.
     sound: Vec<u8>,
 }
 
@@ -300,9 +300,10 @@ impl Take {
         }
     }
 
-    /// Reads the settled frames, or else those up to `cutoff`. Then it waits for no stalled source either, so
-    /// nothing that is spoken after a pause has begun is recorded.
+    /// Reads the frames older than [`READ_DELAY`], or else those up to `cutoff`. With a cutoff it does not wait for
+    /// stalled sources, so nothing spoken after a pause begins is recorded.
     fn read(&mut self, now: Instant, cutoff: Option<Instant>, outlet: &Outlet) {
+        // Time spent waiting for a stalled source must not count as a suspension.
         let waited = limits::RECORDING_STALL_MAX * u32::from(std::mem::take(&mut self.is_waiting));
         let was_suspended = now >= self.due + SUSPENDED + waited;
         while cutoff.map_or(self.due + SETTLED <= now, |cutoff| self.due <= cutoff) {
@@ -315,7 +316,8 @@ impl Take {
                 }
                 return;
             }
-            // If only this thread was starved, the tracks have the audio. Otherwise a gap says more than silence.
+            // If only this thread was starved, the tracks still have the audio. Otherwise record a gap rather than
+            // silence.
             let is_lost =
                 now > self.due + BACKLOG_MAX || (was_suspended && !tracks.any(|track| track.reaches(self.due)));
             if is_lost {
@@ -341,7 +343,7 @@ impl Take {
         }
     }
 
-    /// A gap shows only between two chunks, so a take starts and ends with a frame, if need be of silence.
+    /// A gap is only visible between two chunks, so a recording starts and ends with a frame, silent if necessary.
     fn skip_frame(&mut self, outlet: &Outlet) {
         if std::mem::take(&mut self.is_new) {
             self.push_silence();
@@ -378,7 +380,7 @@ impl Take {
     }
 }
 
-/// The sum of these sources in the frame that ends then.
+/// Mixes these sources for the frame that ends at `end`.
 fn frame(sources: &[TrackReader], end: Instant) -> [u8; FRAME] {
     let mut sums = [0; FRAME];
     for source in sources {
@@ -391,7 +393,7 @@ fn frame(sources: &[TrackReader], end: Instant) -> [u8; FRAME] {
 mod tests {
     use super::*;
 
-    /// A source that has one value from `start` on, for 900 ms.
+    /// A source with 900 ms of a constant value from `start`.
     fn source(start: Instant, value: i16) -> TrackReader {
         let track = TrackReader::new(start);
         let ring = &track.ring;

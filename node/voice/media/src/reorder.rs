@@ -12,13 +12,13 @@ use crate::received::{Arrival, OwnedPacket, ReceivedPacket};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
-    /// The caller processes it now.
+    /// The caller processes the packet immediately.
     InOrder,
-    /// It comes out of [`ReorderBuffer::pop`], perhaps at once.
+    /// Buffered; [`ReorderBuffer::pop`] returns it, possibly immediately.
     Held,
-    /// It was given up as lost.
+    /// Already declared lost.
     Late,
-    /// It was seen before, or is too old to tell.
+    /// Already received, or too old to tell.
     Duplicate,
 }
 
@@ -27,20 +27,20 @@ pub(crate) struct HeldPacket {
     packet: OwnedPacket,
     sequence: u16,
     pub(crate) arrival: Arrival,
-    /// Packets given up directly before it.
+    /// Packets declared lost directly before it.
     pub(crate) lost: u16,
     has_fec: bool,
 }
 
 impl HeldPacket {
-    /// The packet, preceded by the lost one if Opus FEC restores that.
+    /// The packet, preceded by the lost one if Opus FEC can recover it.
     pub(crate) fn packets(&self) -> impl Iterator<Item = ReceivedPacket<'_>> {
         let received = self.packet.as_received();
         received.fec_packet().filter(|_| self.has_fec).into_iter().chain([received])
     }
 }
 
-/// A run of packets that was given up.
+/// A run of packets declared lost.
 #[derive(Debug, Clone, Copy)]
 struct Gap {
     first: u16,
@@ -54,7 +54,7 @@ pub(crate) struct ReorderBuffer {
     held: VecDeque<HeldPacket>,
     /// The stream and sequence number awaited while packets are held.
     next: (u32, u16),
-    /// The timestamp at which the last packet passed on ends, unless it was DTMF.
+    /// The end timestamp of the last released packet, unless it was DTMF.
     audio_end: Option<u32>,
     skipped: Option<Gap>,
     timeout: Duration,
@@ -74,8 +74,9 @@ impl ReorderBuffer {
         }
     }
 
-    /// After [`Verdict::Held`], pop until there is nothing more.
+    /// After [`ReorderVerdict::Held`], the caller must pop until `None`.
     pub(crate) fn push(&mut self, received: &ReceivedPacket<'_>, arrival: Arrival) -> Verdict {
+        // Fax datagrams have no RTP sequence number.
         let Some(sequence) = received.packet().map(|packet| packet.sequence) else {
             return Verdict::InOrder;
         };
@@ -118,6 +119,8 @@ impl ReorderBuffer {
                 return None;
             }
             self.skipped = Some(Gap { first: awaited, count: lost, noticed: self.noticed()? });
+            // The gap looks like loss, so wait less next time. If the packet still arrives, `reject` raises the timeout
+            // again.
             self.timeout = (self.timeout * 7 / 8).max(*self.bounds.start());
         }
         let mut held = self.held.pop_front()?;

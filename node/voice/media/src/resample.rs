@@ -1,6 +1,6 @@
-//! Sample rates to 8 kHz: a windowed-sinc low-pass as a polyphase filter.
+//! Resamples to 8 kHz with a polyphase windowed-sinc low-pass filter.
 //!
-//! The ratio is kept exact (8000/rate in lowest terms), so a clip neither drifts nor beats.
+//! The ratio is exact (8000/rate in lowest terms), so a clip neither drifts nor beats.
 
 use crate::clip::SAMPLE_RATE;
 
@@ -8,8 +8,7 @@ use crate::clip::SAMPLE_RATE;
 const CROSSINGS: f64 = 16.0;
 /// Pass band as a fraction of half the lower rate: leaves room for the filter's slope.
 const PASS: f64 = 0.92;
-/// Most phases kept. A rate that needs more has too small a common divisor with 8 kHz to be a
-/// real one.
+/// Maximum filter phases. No real sample rate needs more: its common divisor with 8 kHz would be too small.
 const PHASES_MAX: u32 = 320;
 const RATE_MIN: u32 = 4_000;
 const RATE_MAX: u32 = 192_000;
@@ -41,11 +40,11 @@ fn to_8000(samples: &[f32], rate: u32) -> Vec<i16> {
 
 /// Resamples incrementally, so that a long file is never held in memory at its own rate.
 pub(crate) struct Resampler {
-    /// `None` for sound that has 8 kHz already.
+    /// `None` if the input is already 8 kHz.
     filter: Option<Filter>,
     phases: usize,
     step: usize,
-    /// The latest samples, and how many came before them.
+    /// Buffered input, and the number of samples discarded before it.
     latest: Vec<f32>,
     before: usize,
     sound: Vec<i16>,
@@ -73,18 +72,18 @@ impl Resampler {
             return;
         };
         self.latest.extend(samples);
-        // The filter also needs samples behind the place for which it is asked.
+        // The filter needs `half` samples of lookahead.
         let until = (self.before + self.latest.len()).saturating_sub(filter.half);
         self.convert(until);
     }
 
-    /// The whole sound with 8 kHz.
+    /// Flushes the filter and returns all output, at 8 kHz.
     pub(crate) fn finish(mut self) -> Vec<i16> {
         self.convert(self.before + self.latest.len());
         self.sound
     }
 
-    /// Converts the sound before a sample, and drops what is not needed any more.
+    /// Converts the input before sample `until`, and discards what is no longer needed.
     fn convert(&mut self, until: usize) {
         let Some(filter) = &self.filter else { return };
         for n in self.sound.len()..until * self.phases / self.step {
@@ -102,7 +101,7 @@ impl Resampler {
 }
 
 struct Filter {
-    /// Taps of every phase, one after the other.
+    /// The taps of all phases, concatenated.
     taps: Vec<f32>,
     half: usize,
 }
@@ -123,7 +122,7 @@ impl Filter {
                     sinc(distance * cutoff) * window(distance / (reach + 1.0))
                 })
                 .collect();
-            // Each phase passes a constant unchanged, however much the window cuts off.
+            // Normalise each phase to unity DC gain.
             let sum: f64 = raw.iter().sum();
             taps.extend(raw.iter().map(|tap| (tap / sum) as f32));
         }

@@ -1,10 +1,8 @@
-//! The sound of one source, for its mixes or a recording: the last seconds, as samples at 8 kHz.
-//! Each sample lies at the place of the time when it is due.
+//! A ring of one source's most recent 8 kHz audio, for mixes or a recording. Samples are indexed by playout time.
 //!
-//! The worker of the source writes. The workers of the legs that receive it read, and take nothing
-//! out, so that any number can read the same. Each sample is one atomic value, so nobody waits, and
-//! the legs of a mix may be with different workers. If a packet comes so late that it is written
-//! while its time is being read, a reader gets only a part of it.
+//! The source's worker writes; readers consume nothing, so any number can share it. Every sample is an atomic, so no
+//! thread blocks and the legs of a mix may be on different workers. If a very late packet is written while its interval
+//! is being read, the reader gets only part of it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI16, AtomicI64, Ordering};
@@ -15,15 +13,14 @@ use parking_lot::Mutex;
 use crate::clip::SAMPLE_RATE;
 use crate::received::Arrival;
 
-/// Samples in a ring for mixes. The writer is less than half of it ahead of the present, and a late reader is
-/// less than half of it behind.
+/// Samples in a mixing ring. The writer leads the current time, and a late reader trails it, by less than half of this.
 const LENGTH: usize = 8_192;
 
 pub(crate) struct AudioRing {
-    /// The time of place 0.
+    /// The time of position 0.
     start: Instant,
     samples: Box<[AtomicI16]>,
-    /// From this place on there is silence.
+    /// Everything from this position on is silence.
     end: AtomicI64,
     closed_gates: Mutex<Vec<Arc<Gate>>>,
 }
@@ -55,7 +52,7 @@ impl AudioRing {
         self.start + Duration::from_secs(u64::try_from(position).unwrap_or(0)) / SAMPLE_RATE
     }
 
-    /// Adds to `sum` the sound of as many samples as it has, up to a time.
+    /// Adds the `sum.len()` samples that end at `until` to `sum`.
     pub(crate) fn add_to(&self, sum: &mut [i32], until: Instant) {
         let until = self.position_at(until);
         let from = until - i64::try_from(sum.len()).unwrap_or(0);
@@ -77,12 +74,14 @@ impl AudioRing {
         let opens_at = AtomicI64::new(i64::MAX);
         let gate = Arc::new(Gate { since, opens_at });
         let mut gates = self.closed_gates.lock();
+        // Drop the gates of readers that have gone, which would accumulate while the source is silent.
         gates.retain(|gate| Arc::strong_count(gate) > 1);
         gates.push(Arc::clone(&gate));
         gate
     }
 
-    /// Opens at `position` the gates that admit the packet just written. Under contention, the next packet does.
+    /// Opens at `position` the gates that admit the packet just written. If the lock is contended, this is left to the
+    /// next packet.
     pub(crate) fn open_gates(&self, arrival: Arrival, position: i64) {
         if let Some(mut gates) = self.closed_gates.try_lock() {
             gates.retain(|gate| {
@@ -95,7 +94,7 @@ impl AudioRing {
         }
     }
 
-    /// The sample at a place before the end.
+    /// The sample at a position before the end.
     pub(crate) fn sample(&self, place: i64) -> i16 {
         cell(&self.samples, place).load(Ordering::Relaxed)
     }
@@ -105,7 +104,7 @@ impl AudioRing {
         self.end.load(Ordering::Relaxed)
     }
 
-    /// Writes samples from a place on. Those behind the end are not heard before [`AudioRing::set_end`].
+    /// Writes samples starting at `from`. Readers see those past the end only after [`AudioRing::set_end`].
     pub(crate) fn write(&self, from: i64, samples: impl Iterator<Item = i16>) {
         let cells = &*self.samples;
         for (place, sample) in (from..).zip(samples) {
@@ -113,7 +112,7 @@ impl AudioRing {
         }
     }
 
-    /// Writes silence from the end up to a place, if that lies behind the end.
+    /// Pads with silence from the end up to `position`.
     pub(crate) fn pad_to(&self, place: i64) {
         // A longer silence would overwrite itself.
         let room = i64::try_from(self.samples.len()).unwrap_or(0);
@@ -128,7 +127,8 @@ impl AudioRing {
     }
 }
 
-/// Its pages are faulted in as audio arrives, not all at once during a failover. Collecting zeros would touch them.
+/// Allocates zeroed memory whose pages are faulted in as audio arrives, not all at once during a failover. Collecting
+/// zeros would touch them.
 #[allow(unsafe_code)]
 fn zeroed(length: usize) -> Box<[AtomicI16]> {
     // SAFETY: `AtomicI16` has the bit validity of `i16`, so zero bytes are a valid value.
@@ -136,6 +136,6 @@ fn zeroed(length: usize) -> Box<[AtomicI16]> {
 }
 
 fn cell(cells: &[AtomicI16], place: i64) -> &AtomicI16 {
-    // The length is a power of two, so this is the remainder, also of a negative place.
+    // The length is a power of two, so masking gives the remainder, even for a negative position.
     &cells[place as usize & (cells.len() - 1)]
 }

@@ -1,8 +1,7 @@
-//! RTCP of one leg (RFC 3550 §6): sends our report every five seconds and reads the phone's
-//! reports.
+//! RTCP for one leg (RFC 3550 §6): sends a report every five seconds and parses the far end's.
 //!
-//! Only what statistics need is read and written: sender and receiver reports, CNAME, BYE.
-//! Anything else in a compound packet is skipped.
+//! Only what statistics need is supported: sender and receiver reports, CNAME and BYE. Anything else in a compound
+//! packet is skipped.
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -14,12 +13,10 @@ const DESCRIPTION: u8 = 202;
 const GOODBYE: u8 = 203;
 /// Seconds from 1900 to 1970.
 const NTP_UNIX: u64 = 2_208_988_800;
-/// A round trip longer than this (10 s, in units of 1/65536 s) means that the phone's clock is
-/// wrong.
+/// A round trip longer than this (10 s, in units of 1/65536 s) means that the far end's clock is wrong.
 const ROUND_TRIP_MAX: u32 = 10 << 16;
 
-/// Turns the monotonic clock into NTP timestamps, which stay steady even when the wall clock is
-/// set.
+/// Derives NTP timestamps from the monotonic clock, so that they are unaffected by wall clock steps.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct NtpClock {
     start: Instant,
@@ -44,13 +41,13 @@ impl NtpClock {
     }
 }
 
-/// Figures from the phone's reports, about itself and about our stream.
+/// Statistics from the far end's RTCP reports.
 #[derive(Debug, Default)]
 pub(crate) struct RemoteReports {
-    /// Middle bits of the timestamp in the phone's last sender report, and when it came.
+    /// LSR of the far end's latest sender report, and its arrival time.
     sender: Option<(u32, Instant)>,
     pub(crate) round_trip_us: Option<u32>,
-    /// How many reports were about our stream.
+    /// Report blocks received about our stream.
     pub(crate) reports: u32,
     pub(crate) highest: u32,
     pub(crate) lost: u32,
@@ -67,16 +64,15 @@ pub(crate) struct SenderInfo {
 
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct OutgoingReport {
-    /// The sender part, if we sent anything since the last report.
+    /// Sender info, if we sent anything since the last report.
     pub(crate) sent: Option<SenderInfo>,
     pub(crate) received: Option<ReceptionReport>,
-    /// Adds a BYE, because the leg ends.
+    /// Appends a BYE when the leg closes.
     pub(crate) bye: bool,
 }
 
 impl RemoteReports {
-    /// Reads a compound packet; `false` when it is malformed. Everything before the malformed
-    /// part counts.
+    /// Parses a compound packet; `false` if it is malformed. Parts before the error still apply.
     pub(crate) fn read(&mut self, bytes: &[u8], ours: u32, clock: &NtpClock, now: Instant) -> bool {
         let mut rest = bytes;
         while !rest.is_empty() {
@@ -131,6 +127,7 @@ impl RemoteReports {
             self.lost = if lost & 0x80_0000 != 0 { 0 } else { lost };
             self.jitter = jitter;
             let trip = clock.middle(now).wrapping_sub(report).wrapping_sub(delay);
+            // LSR is zero until the far end has received a sender report (RFC 3550 §6.4.1).
             if report != 0 && trip <= ROUND_TRIP_MAX {
                 let micros = (u64::from(trip) * 1_000_000) >> 16;
                 self.round_trip_us = u32::try_from(micros).ok();

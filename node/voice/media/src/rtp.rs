@@ -1,8 +1,8 @@
-//! The RTP header (RFC 3550 §5.1): read with every length checked, written without options.
+//! The RTP header (RFC 3550 §5.1): parsed with all lengths checked, and written without CSRCs or extension.
 //!
-//! Nothing is interpreted here: extension and CSRC entries are skipped, and padding is removed.
+//! The parser skips CSRCs and the extension, and strips padding.
 
-/// Bytes of a header without CSRC and extension.
+/// The fixed header size, without CSRCs and extension.
 pub(crate) const HEADER: usize = 12;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -16,8 +16,8 @@ pub(crate) struct Packet<'a> {
 }
 
 impl<'a> Packet<'a> {
-    /// `None` when the bytes are no RTP packet: too short; another version; a CSRC list,
-    /// extension or padding longer than the packet; or a padding length of zero.
+    /// `None` for invalid RTP: too short, wrong version, a CSRC list, extension or padding longer than the packet, or a
+    /// padding length of zero.
     pub(crate) fn parse(bytes: &'a [u8]) -> Option<Self> {
         let (header, mut rest) = bytes.split_first_chunk::<HEADER>()?;
         let [flags, kind, s0, s1, t0, t1, t2, t3, c0, c1, c2, c3] = *header;
@@ -48,7 +48,7 @@ impl<'a> Packet<'a> {
     }
 }
 
-/// Length of a header with CSRC list and extension. `None` if the bytes are no RTP packet.
+/// The header length including CSRCs and extension; `None` for invalid RTP.
 pub(crate) fn header_length(bytes: &[u8]) -> Option<usize> {
     let flags = *bytes.first().filter(|flags| **flags >> 6 == 2)?;
     let mut length = HEADER + usize::from(flags & 0x0f) * 4;

@@ -1,16 +1,14 @@
-//! The time grid for frames that we originate: 5 ms ticks, counted from the worker's start.
+//! The timer wheel for generated frames: 5 ms ticks, counted from the worker's start.
 //!
-//! Ticks have absolute times, so delays do not add up. They are kept in a wheel of buckets, so
-//! that a tick touches only the legs that are due. An entry may be out of date; the leg's own
-//! field `due` decides.
+//! Ticks have absolute times, so delays do not accumulate, and a tick visits only the legs that are due. An entry may
+//! be stale; the leg's `due` field is authoritative.
 
 use std::time::{Duration, Instant};
 
 use crate::limits;
 
-/// Number of buckets. An entry further ahead than this would be taken out with a tick that is not
-/// its own. So there are more buckets than the longest frame has ticks (60 ms = 12), and more
-/// than a late round can lie behind ([`limits::TICKS_LATE_MAX`]).
+/// An entry more than one revolution ahead would fire on the wrong tick. So the wheel exceeds both the longest frame
+/// (60 ms = 12 ticks) and the lag of a late round ([`limits::TICKS_LATE_MAX`]).
 const BUCKETS: u64 = 32;
 const _: () = assert!(BUCKETS > limits::TICKS_LATE_MAX + 1);
 
@@ -34,19 +32,18 @@ impl TimerWheel {
         (self.tick_at(now) + 1).max(self.next)
     }
 
-    /// Enters a leg for a tick that lies less than one turn of the wheel ahead.
+    /// Schedules a leg for a tick less than one revolution ahead.
     pub(crate) fn insert(&mut self, slot: usize, due: u64, now: Instant) {
         if self.entries == 0 {
-            // Nothing was due meanwhile, so skip the ticks that passed. But keep the tick at
-            // which this leg is due: it lies in the past when the round is late.
+            // The wheel was empty, so skip the elapsed ticks, but not this leg's tick, which is in the past if the
+            // round is late.
             self.next = self.next.max(self.tick_at(now).min(due));
         }
         self.entries += 1;
         self.bucket(due).push(slot);
     }
 
-    /// Enters a leg again while its own tick is handled. No tick is skipped here, because other
-    /// legs may be due before it.
+    /// Reschedules a leg from its own tick. No tick is skipped, because other legs may be due earlier.
     pub(crate) fn reinsert(&mut self, slot: usize, due: u64) {
         self.entries += 1;
         self.bucket(due).push(slot);
@@ -57,12 +54,12 @@ impl TimerWheel {
         self.buckets.iter_mut().for_each(Vec::clear);
     }
 
-    /// Time until the next tick; `None` while no leg is entered.
+    /// Time until the next tick; `None` while the wheel is empty.
     pub(crate) fn until_next_tick(&self, now: Instant) -> Option<Duration> {
         (self.entries > 0).then(|| self.time_of(self.next).saturating_duration_since(now))
     }
 
-    /// Takes the next tick that is due and the slots entered for it.
+    /// Takes the next due tick and its slots.
     pub(crate) fn take_due(&mut self, now: Instant) -> Option<(u64, Vec<usize>)> {
         if self.entries == 0 || self.time_of(self.next) > now {
             return None;
@@ -74,8 +71,7 @@ impl TimerWheel {
         Some((tick, slots))
     }
 
-    /// After a stall too long to catch up with: skips the missed ticks and returns all slots, so
-    /// that they can be entered again.
+    /// After a stall too long to catch up, skips the missed ticks and returns all slots for rescheduling.
     pub(crate) fn skip_missed_ticks(&mut self, now: Instant) -> Option<Vec<usize>> {
         let present = self.tick_at(now);
         if self.entries == 0 || present <= self.next + limits::TICKS_LATE_MAX {

@@ -1,7 +1,7 @@
-//! The engine and the recorder without threads, on a time that a test keeps.
+//! The engine and recorder without threads, on virtual time.
 //!
-//! Ten minutes of sound pass as fast as the processor allows, and always in the same way, however
-//! busy the machine is. All sockets are real: a round finds what was sent to them before it.
+//! Tests run as fast as the CPU allows, and deterministically however busy the machine is. The sockets are real: a
+//! round reads whatever was sent before it.
 
 use std::time::Instant;
 
@@ -12,11 +12,11 @@ use crate::recorder::{ChunkReceiver, Recorder, RecorderWorker};
 use crate::types::EngineConfig;
 use crate::worker::Worker;
 
-/// An engine with one worker and a recorder. Both do nothing but in [`SimulatedEngine::run`].
+/// An engine with one worker and a recorder, both driven only by [`SimulatedEngine::run`].
 ///
-/// So commands that wait for the answer of a worker, such as [`Engine::stats`], get none.
+/// Commands that wait for a worker's reply, such as [`Engine::stats`], therefore time out.
 pub struct SimulatedEngine {
-    /// Takes commands as always. They are carried out in the next round.
+    /// Commands execute in the next round.
     pub engine: Engine,
     pub events: EventReceiver,
     pub recorder: Recorder,
@@ -42,8 +42,7 @@ impl SimulatedEngine {
         Ok(Self { engine, events, recorder, passages, worker, takes })
     }
 
-    /// Does everything that there is to do at this time, and does not wait. The time never goes
-    /// back. A busy engine has a round each millisecond.
+    /// Runs one non-blocking round at `now`, which must be monotonic. A busy engine runs a round every millisecond.
     pub fn run(&mut self, now: Instant) {
         self.worker.step_at(now);
         self.takes.step_at(now);

@@ -1,8 +1,7 @@
-//! System calls for batches of datagrams, polling and waking. With those for the kernel relay,
-//! this is the project's only unsafe code.
+//! System calls for batched datagram I/O, polling and waking.
 //!
-//! Each unsafe block is one call. Its pointers lead into memory that the surrounding structure
-//! owns and that lives during the call. Nothing here knows RTP.
+//! Each unsafe block is one call, whose pointers refer to memory that the enclosing structure owns and that outlives
+//! the call. Nothing here is specific to RTP.
 
 #![allow(unsafe_code)]
 
@@ -20,7 +19,7 @@ use socket2::{Domain, Protocol, SockAddr, SockAddrStorage, SockRef, Socket, Type
 use crate::error::OpenError;
 use crate::limits;
 
-/// DSCP EF for voice (RFC 4594 §4.1), as the TOS byte, and as the traffic class of IPv6.
+/// DSCP EF for voice (RFC 4594 §4.1), as the IPv4 TOS byte or IPv6 traffic class.
 pub(crate) const TOS_VOICE: u32 = 0xb8;
 
 #[derive(Debug)]
@@ -36,7 +35,7 @@ pub(crate) struct BindFailure {
 }
 
 impl BindFailure {
-    /// True if another process has the port; the next port may be free.
+    /// True if another process holds the port; the next one may be free.
     pub(crate) fn is_addr_in_use(&self) -> bool {
         self.source.kind() == io::ErrorKind::AddrInUse
     }
@@ -48,17 +47,15 @@ impl From<BindFailure> for OpenError {
     }
 }
 
-/// Whether this machine must have the address of a socket already.
+/// Whether the local address must already be assigned to this host.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum BindMode {
-    /// It must.
     Present,
-    /// It may come later. Until then the socket receives nothing.
+    /// The address may be assigned later; until then the socket receives nothing.
     Expected,
 }
 
-/// Binds an even port and its neighbour, non-blocking and without address sharing, so that two
-/// legs can never get the same port.
+/// Binds an even/odd port pair, non-blocking and without address reuse, so that two legs can never share a port.
 pub(crate) fn bind_pair(local: IpAddr, port: u16, is: BindMode) -> Result<RtpSockets, BindFailure> {
     Ok(RtpSockets { rtp: bind(local, port, is)?, rtcp: bind(local, port.saturating_add(1), is)? })
 }
@@ -84,7 +81,7 @@ fn bind(local: IpAddr, port: u16, is: BindMode) -> Result<UdpSocket, BindFailure
     open().map_err(|source| BindFailure { address, source })
 }
 
-/// Control data that the kernel writes beside a datagram: the time of its arrival.
+/// The control message with a datagram's arrival time.
 #[derive(Clone, Copy)]
 #[repr(C)]
 struct Aside {
@@ -99,7 +96,7 @@ pub(crate) struct ReceiveBatch {
     lengths: [usize; limits::BATCH],
     sources: [Option<SocketAddr>; limits::BATCH],
     ages: [Duration; limits::BATCH],
-    /// False if every datagram counts as new.
+    /// If false, every datagram has age zero.
     tells_ages: bool,
 }
 
@@ -107,7 +104,7 @@ impl ReceiveBatch {
     pub(crate) fn new() -> Self {
         // SAFETY: sockaddr_storage is plain old data for which all zeroes is a valid value.
         let name: libc::sockaddr_storage = unsafe { mem::zeroed() };
-        // SAFETY: the same holds for this one, a header and a time value of the kernel.
+        // SAFETY: likewise for a `cmsghdr` and a `timespec`.
         let aside: Aside = unsafe { mem::zeroed() };
         Self {
             buffers: Box::new([[0; limits::DATAGRAM_MAX]; limits::BATCH]),
@@ -120,7 +117,7 @@ impl ReceiveBatch {
         }
     }
 
-    /// For a worker on simulated time, which has nothing to do with that of the kernel.
+    /// For a worker on virtual time, which is unrelated to kernel timestamps.
     pub(crate) fn without_ages() -> Self {
         Self { tells_ages: false, ..Self::new() }
     }
@@ -143,9 +140,8 @@ impl ReceiveBatch {
             header.msg_hdr.msg_control = ptr::from_mut(aside).cast();
             header.msg_hdr.msg_controllen = mem::size_of::<Aside>() as _;
         }
-        // SAFETY: `headers` holds BATCH initialised headers. Each points at a vector, a buffer, a
-        // name and room for control data, which live in this frame or in `self` and are not
-        // otherwise borrowed.
+        // SAFETY: `headers` holds BATCH initialised headers. Each points at a vector, a buffer, a name and a control
+        // buffer, which live in this frame or in `self` and are not otherwise borrowed.
         let count = unsafe {
             libc::recvmmsg(
                 socket.as_raw_fd(),
@@ -172,12 +168,12 @@ impl ReceiveBatch {
         count
     }
 
-    /// The datagrams of the last `receive`, to be opened in place if they are encrypted.
+    /// The datagrams of the last `receive`, mutable for in-place decryption.
     pub(crate) fn datagrams(&mut self, count: usize) -> impl Iterator<Item = (&mut [u8], SocketAddr)> {
         self.datagrams_with_age(count).map(|(bytes, source, _)| (bytes, source))
     }
 
-    /// The same, with how long each datagram has waited to be read.
+    /// Like `datagrams`, with each datagram's time in the socket queue.
     pub(crate) fn datagrams_with_age(
         &mut self,
         count: usize,
@@ -232,12 +228,12 @@ impl SendBatch {
         self.count = 0;
     }
 
-    /// Writes everything and empties the batch. Returns how many datagrams the system refused.
-    /// They are not sent again, because late audio is worth nothing.
+    /// Sends and empties the batch. Returns the number of failed datagrams, which are not retried because late audio is
+    /// useless.
     pub(crate) fn flush(&mut self, socket: &UdpSocket) -> usize {
         let count = mem::take(&mut self.count);
         if count == 1 {
-            // This is the usual case, and the plain call costs the kernel less.
+            // The common case; a plain `sendto` is cheaper.
             let bytes = &self.buffers[0][..self.lengths[0]];
             return usize::from(SockRef::from(socket).send_to(bytes, &self.names[0]).is_err());
         }
@@ -245,7 +241,7 @@ impl SendBatch {
         let mut from = 0;
         while from < count {
             match self.send(socket, from, count) {
-                // The error concerns the first datagram: skip it, the others may pass.
+                // The error applies to the first datagram: skip it and retry the rest.
                 0 => {
                     failed += 1;
                     from += 1;
@@ -268,8 +264,8 @@ impl SendBatch {
             let length = usize::try_from(name.len()).unwrap_or(0);
             headers[slot].write(header_of(vector, name.as_ptr().cast_mut(), length));
         }
-        // SAFETY: the first `wanted` headers are initialised; each points at a vector of this
-        // frame and a buffer and name in `self`. The call only reads through them.
+        // SAFETY: the first `count` headers are initialised; each points at a vector of this frame and a buffer and
+        // name in `self`. The call only reads through them.
         let sent = unsafe {
             libc::sendmmsg(
                 socket.as_raw_fd(),
@@ -293,7 +289,7 @@ fn header_of<T>(vector: *mut libc::iovec, name: *mut T, name_length: usize) -> l
     header
 }
 
-/// The time of arrival since 1970, where the kernel wrote one.
+/// The kernel's arrival timestamp as Unix time, if present.
 fn arrival(aside: &Aside) -> Option<Duration> {
     let stamps = aside.header.cmsg_level == libc::SOL_SOCKET && aside.header.cmsg_type == libc::SCM_TIMESTAMPNS;
     let seconds = u64::try_from(aside.stamp.tv_sec).ok()?;
@@ -301,10 +297,10 @@ fn arrival(aside: &Aside) -> Option<Duration> {
     stamps.then(|| Duration::new(seconds, nanoseconds))
 }
 
-/// A datagram that seems older has met a step of the system clock, so its age is unknown.
+/// A greater age is due to a system clock step, and counts as unknown.
 const AGE_MAX: Duration = Duration::from_secs(30);
 
-/// Time since 1970, as the kernel stamps arrivals.
+/// Unix time, the clock of the kernel's arrival timestamps.
 fn wall_clock() -> Duration {
     let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
     since.unwrap_or_default()
@@ -332,12 +328,11 @@ fn address_of(name: &libc::sockaddr_storage) -> Option<SocketAddr> {
     }
 }
 
-/// Ends a worker's poll, and tells the worker when to stop.
+/// Interrupts a worker's poll, and signals it to stop.
 #[derive(Debug)]
 pub(crate) struct Waker {
     descriptor: OwnedFd,
-    /// A wake has arrived that the worker has not taken yet, so that further ones need no system
-    /// call.
+    /// A wake-up is pending, so further ones need no system call.
     woken: AtomicBool,
     stopping: AtomicBool,
 }
@@ -349,9 +344,9 @@ impl Waker {
         Ok(Self { descriptor: owned_fd(raw)?, woken: AtomicBool::new(false), stopping: AtomicBool::new(false) })
     }
 
-    /// Ends the present poll, or the next one. Never blocks; several wakes may become one.
+    /// Interrupts the current or next poll. Never blocks; wake-ups may coalesce.
     pub(crate) fn wake(&self) {
-        // Everything done before this call is seen after the `clear` that takes the earlier wake.
+        // Earlier writes become visible through the `clear` that consumes the pending wake-up.
         if self.woken.swap(true, Ordering::AcqRel) {
             return;
         }
@@ -360,7 +355,7 @@ impl Waker {
         unsafe { libc::write(self.descriptor.as_raw_fd(), one.as_ptr().cast(), one.len()) };
     }
 
-    /// Tells the worker to end, and wakes it.
+    /// Signals the worker to stop, and wakes it.
     pub(crate) fn stop(&self) {
         self.stopping.store(true, Ordering::Release);
         self.wake();
@@ -370,12 +365,14 @@ impl Waker {
         self.stopping.load(Ordering::Acquire)
     }
 
-    /// Resets the wakes that arrived. Look for commands afterwards, before the next wait.
+    /// Consumes pending wake-ups. Check for commands afterwards, before the next wait.
     pub(crate) fn clear(&self) {
         let mut counter = [0u8; 8];
         let length = counter.len();
         // SAFETY: reads at most eight bytes into a live array; the descriptor never blocks.
         unsafe { libc::read(self.descriptor.as_raw_fd(), counter.as_mut_ptr().cast(), length) };
+        // Reset the flag after the read. Otherwise the read could consume a concurrent wake-up and leave the flag set,
+        // which would suppress all later ones.
         self.woken.swap(false, Ordering::AcqRel);
     }
 }
@@ -409,7 +406,7 @@ impl Poller {
         if result < 0 { Err(io::Error::last_os_error()) } else { Ok(()) }
     }
 
-    /// Removes a socket that continues at another worker.
+    /// Removes a socket that moves to another worker.
     pub(crate) fn remove_socket(&self, socket: &UdpSocket) {
         let epoll = self.descriptor.as_raw_fd();
         // SAFETY: the event pointer is ignored for removal; both descriptors are open.
@@ -418,11 +415,11 @@ impl Poller {
         }
     }
 
-    /// Waits up to `wait` (rounded up to a millisecond); returns how many sockets are ready.
+    /// Waits up to `timeout` (rounded up to a millisecond); returns how many sockets are ready.
     pub(crate) fn wait(&mut self, wait: Duration) -> usize {
         let ms = wait.as_micros().div_ceil(1_000).min(60_000);
         let room = self.ready.len() as libc::c_int;
-        // SAFETY: `ready` holds `room` events and is not borrowed elsewhere.
+        // SAFETY: `ready` holds `capacity` events and is not borrowed elsewhere.
         let count =
             unsafe { libc::epoll_wait(self.descriptor.as_raw_fd(), self.ready.as_mut_ptr(), room, ms as libc::c_int) };
         // An interrupted wait is a round without work.
@@ -435,12 +432,12 @@ impl Poller {
     }
 }
 
-/// Takes a descriptor that a system call has just made.
+/// Takes ownership of a descriptor just returned by a system call.
 pub(crate) fn owned_fd(raw: RawFd) -> io::Result<OwnedFd> {
     if raw < 0 {
         return Err(io::Error::last_os_error());
     }
-    // SAFETY: the descriptor was just made by the caller and belongs to nobody else.
+    // SAFETY: the caller has just created the descriptor, and nothing else owns it.
     Ok(unsafe { OwnedFd::from_raw_fd(raw) })
 }
 
@@ -505,8 +502,8 @@ mod tests {
             ages[0]
         };
         let waits = Duration::from_millis(30);
-        // When the first socket of a machine asks for times of arrival, the kernel switches them
-        // on in the background. Until then a datagram is stamped when it is read.
+        // The kernel enables arrival timestamps asynchronously when the first socket on a host requests them. Until
+        // then, datagrams are stamped when read.
         let age =
             (0..100).map(|_| ages(waits)).find(|age| *age >= waits).expect("datagrams are stamped when they arrive");
         assert!(age < waits * 100);

@@ -1,7 +1,7 @@
 //! Call progress tones (ITU-T E.180), rendered to clips.
 //!
-//! One cadence is rendered and looped. All frequencies are whole hertz and cadences that sound
-//! without pause last whole seconds, so the loop has no seam.
+//! One cadence is rendered and looped. Frequencies are whole hertz and continuous tones last whole seconds, so the loop
+//! is seamless.
 
 use std::f64::consts::TAU;
 use std::sync::{Arc, OnceLock};
@@ -12,20 +12,20 @@ use crate::tone_zone::ToneZone;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Tone {
-    /// 425 Hz without pause.
+    /// Continuous 425 Hz.
     Dial,
     Ringback(ToneZone),
     Busy(ToneZone),
     Congestion(ToneZone),
-    /// Two short 600 Hz bursts, then silence: the request is done.
+    /// Two short 600 Hz bursts, then silence: the request succeeded.
     Confirmation,
-    /// Low, falling pair, then silence: the request is refused.
+    /// Two low, falling tones, then silence: the request was refused.
     Refusal,
     /// 1400 Hz for 400 ms every 15 s: the call is recorded.
     Recording,
-    /// One frequency in hertz (below 4000) without pause.
+    /// A continuous tone, in hertz (below 4000).
     Sine(u16),
-    /// Two frequencies in hertz (below 4000) without pause.
+    /// Two continuous tones, in hertz (below 4000).
     Dual(u16, u16),
 }
 
@@ -34,11 +34,11 @@ const PEAK: f64 = 10_362.0;
 /// Samples over which a burst fades in and out, 4 ms, so that it does not click.
 const RAMP: usize = 32;
 
-/// A part of a cadence: two frequencies (0 = none) and milliseconds.
+/// A cadence segment: two frequencies (0 = none) and milliseconds.
 type Part = (u16, u16, u32);
 
 impl Tone {
-    /// The tone as a clip; the named ones are made once.
+    /// Renders the tone; named tones are cached.
     pub fn clip(self) -> Arc<Clip> {
         static NAMED: [OnceLock<Arc<Clip>>; 4] = [const { OnceLock::new() }; 4];
         let (slot, cadence): (usize, &[Part]) = match self {
@@ -79,7 +79,7 @@ fn sample(first: u16, second: u16, n: usize, of: usize, fade: bool) -> i16 {
     };
     let edge = n.min(of - 1 - n).min(RAMP);
     let gain = if fade { edge as f64 / RAMP as f64 } else { 1.0 };
-    // Within ±PEAK by construction, so the cast cannot cut.
+    // Within ±PEAK by construction, so the cast cannot saturate.
     (sum * gain * PEAK) as i16
 }
 

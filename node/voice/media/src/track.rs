@@ -1,8 +1,9 @@
-//! One leg's audio in one recording, placed by RTP timestamp.
+//! One leg's audio in one recording, positioned by RTP timestamp.
 //!
 //! A recording has no playout deadline: the recorder waits for a stalled source, and late packets land where they were
-//! spoken. Arrival times only anchor a stream and correct clock drift. A track lives from one pause to the next, and
-//! takes nothing that was sent before it began, so masked audio has no way in. Positions and lengths are samples.
+//! spoken. Arrival times only anchor a stream and correct clock drift. A track lasts from one recording pause to the
+//! next and accepts nothing sent before it started, so masked audio cannot leak in. Positions and lengths are in
+//! samples.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -19,7 +20,7 @@ use crate::ring::AudioRing;
 use crate::rtp::Packet;
 use crate::types::Codec;
 
-/// Room (4 s) for the recorder's longest lag and [`AHEAD_MAX`].
+/// Capacity (4 s) for the recorder's longest lag and [`AHEAD_MAX`].
 const RING_LENGTH: usize = 32_768;
 /// Audio further ahead of its arrival (2 s) is dropped: the sender is faster than real time.
 const AHEAD_MAX: i64 = 16_000;
@@ -54,7 +55,7 @@ impl TrackReader {
         Self { ring: Arc::new(AudioRing::with_length(start, RING_LENGTH)), progress: Arc::default() }
     }
 
-    /// True if audio before `until` may still be on its way.
+    /// True if audio before `until` may still be in flight.
     pub(crate) fn is_stalled(&self, until: Instant, now: Instant) -> bool {
         let written = self.progress.written.load(Ordering::Acquire);
         let end = self.ring.time_at(written);
@@ -103,14 +104,14 @@ impl Track {
         }
     }
 
-    /// Takes audio that is sent from now on. The source may be stalled already.
+    /// Accepts audio sent from now on. The source may be stalled already.
     pub(crate) fn start(&mut self, now: Instant) {
         self.since = Some(now);
         let position = self.writer.ring.position_at(now) + LEAD;
         self.progress.written.store(position, Ordering::Release);
     }
 
-    /// `mixer` is the leg's jitter buffer, if that has had this packet.
+    /// `mixer` is the leg's jitter buffer, if it has already processed this packet.
     pub(crate) fn receive(&mut self, received: &ReceivedPacket<'_>, arrival: Arrival, mixer: Option<&JitterBuffer>) {
         match self.reorder.push(received, arrival) {
             Verdict::InOrder => self.decode(received, arrival, mixer),
@@ -135,7 +136,7 @@ impl Track {
         }
     }
 
-    /// Conceals the packets that were lost before the one that FEC restores.
+    /// Conceals the packets that were lost before the one recovered by FEC.
     fn conceal_opus(&mut self, restored: &Packet<'_>, count: u16, arrival: Arrival) {
         let length = crate::opus::sample_count(restored.payload);
         for _ in 0..count.min(OPUS_PLC_PACKETS) {
@@ -149,6 +150,8 @@ impl Track {
     }
 
     fn decode(&mut self, received: &ReceivedPacket<'_>, arrival: Arrival, mixer: Option<&JitterBuffer>) {
+        // Only the start of a track needs this check: the reorder buffer rejects packets older than one already
+        // written.
         if self.expected.is_none() && arrival.was_sent_before(self.since) {
             return;
         }
@@ -156,6 +159,7 @@ impl Track {
         self.follows_dtmf = received.is_dtmf() || (self.follows_dtmf && arrival.step <= 0);
         if let ReceivedPacket::Pause(packet) = received {
             self.writer.fill_comfort_noise(NoiseParams::parse(packet.payload), arrival.at);
+            // The source has paused, so the recorder must not wait for it.
             self.progress.written.store(0, Ordering::Release);
         } else if let ReceivedPacket::Audio(_, packet) = received
             && let Some((decoder, audio)) = mixer.and_then(|mixer| mixer.decoded(packet))
@@ -175,6 +179,7 @@ impl Track {
         let present = self.writer.ring.position_at(arrival.at) + LEAD;
         let mut at = self.position_of(packet, arrival, present).unwrap_or_else(|| {
             self.drift = Drift::default();
+            // Never re-anchor on top of audio that is already written.
             present.max(self.next)
         });
         self.expected = Some((arrival.stream, packet.timestamp.wrapping_add(self.audio.len() as u32)));
@@ -192,7 +197,7 @@ impl Track {
         self.progress.written.store(self.next, Ordering::Release);
     }
 
-    /// Where a packet belongs; `None` if its timestamp is implausible or that part has been recorded.
+    /// A packet's ring position; `None` if its timestamp is implausible or the recorder has already read past it.
     fn position_of(&self, packet: &Packet<'_>, arrival: Arrival, present: i64) -> Option<i64> {
         let at = match self.expected {
             None => self.writer.ring.position_at(arrival.sent) + LEAD,
@@ -217,7 +222,7 @@ impl Track {
 /// Keeps a track aligned with our clock, and so with the other channel.
 #[derive(Default)]
 struct Drift {
-    /// The end of the window, and the least lag in it.
+    /// The end of the window, and the minimum lag in it.
     window: Option<(i64, i64)>,
     /// Samples to insert or, if negative, to remove.
     owed: i64,
@@ -252,6 +257,7 @@ impl Drift {
         let change = if self.owed > JUMP { self.owed } else { self.owed.clamp(-most, most) };
         self.owed -= change;
         if let Some((_, least)) = &mut self.window {
+            // The lag measured so far predates this correction, which would otherwise be applied twice.
             *least -= change;
         }
         change

@@ -1,7 +1,8 @@
 //! Estimates from RTP timestamps when audio would have arrived without jitter.
 //!
-//! It runs for every leg, so a recording that resumes during a network stall can tell masked speech from new speech.
-//! A delay that does not fall is no stall: the route has changed, or the sender's clock drifts or stood still.
+//! It runs for every leg, so a recording that resumes during a network stall can distinguish masked speech from new
+//! speech. A delay that does not fall is not a stall: the route has changed, or the sender's clock has drifted or
+//! stopped.
 
 use std::time::{Duration, Instant};
 
@@ -27,15 +28,17 @@ struct Window {
 }
 
 impl TransitClock {
-    /// Notes an audio packet, and returns its delay.
+    /// Records an audio packet and returns its delay.
     pub(crate) fn observe(&mut self, timestamp: u32, now: Instant) -> Duration {
         let expected = self.baseline.and_then(|(last, at)| {
             let step = timestamp.wrapping_sub(last).cast_signed();
             let time = duration(step.unsigned_abs());
             if step < 0 { at.checked_sub(time) } else { at.checked_add(time) }
         });
+        // A packet that is earlier than expected has had less delay than the baseline, so it becomes the new baseline.
         let mut expected = expected.unwrap_or(now).min(now);
         let delay = now - expected;
+        // A sudden rise is a new stall, which must not inherit the current window.
         self.window.take_if(|window| delay > window.least_delay + WINDOW);
         let window = self.window.get_or_insert(Window { start: now, first_delay: delay, least_delay: delay });
         window.least_delay = window.least_delay.min(delay);

@@ -1,4 +1,4 @@
-//! Values that callers and workers exchange: keys, codecs, what was agreed for a leg.
+//! Types shared by callers and workers: leg keys, negotiated media parameters and configuration.
 
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
@@ -9,15 +9,15 @@ pub use strowger_types::codec::Codec;
 use crate::tone::Tone;
 use crate::tone_zone::ToneZone;
 
-/// Names a leg; chosen by the caller, unique among the open legs of an engine.
+/// Identifies a leg; chosen by the caller, and unique among an engine's open legs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct LegKey(pub u128);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct NewLeg {
     pub key: LegKey,
-    /// Legs with the same number here go to the same worker, so that bridging them moves none. A leg without one
-    /// goes to the worker with the fewest legs.
+    /// Legs with the same value share a worker, so that bridging moves neither. Without one, a leg goes to the least
+    /// loaded worker.
     pub call: Option<u64>,
 }
 
@@ -33,15 +33,15 @@ impl fmt::Display for LegKey {
     }
 }
 
-/// Names one `play` or `tone`; `PlayEnded` carries it back.
+/// Identifies a playback or tone; returned in `PlayEnded`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub struct PlayToken(pub u64);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PortPriority {
-    /// It leaves the last ports of an address to others.
+    /// May not use the emergency reserve.
     Ordinary,
-    /// It belongs to an emergency call, or to a call that was up already: it gets the last ports too.
+    /// An emergency call or an already established one; may use the reserve.
     Urgent,
 }
 
@@ -54,73 +54,71 @@ pub struct OpenLeg {
     pub rtcp_port: u16,
 }
 
-/// The hosts that a leg exchanges audio with. Ports are learnt from packets, hosts never are.
+/// The hosts that a leg exchanges media with. Ports are learnt from packets; hosts never are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AllowedHosts {
-    /// The host in the phone's SDP and the host that signals the leg.
+    /// The SDP host and the signalling host.
     Described,
-    /// The same, but another host than the signalling one gets a few seconds of audio only, until it
-    /// has sent something: it may know nothing of the call.
+    /// Like `Sdp`, but a host other than the signalling one gets only a few seconds of audio until it sends something,
+    /// since it may be an unrelated third party.
     Claimed,
-    /// Only the host that signals the leg, even if the SDP names another.
+    /// Only the signalling host, even if the SDP names another.
     Signalling,
-    /// Nothing is sent yet, because the caller has not acknowledged our answer and its source
-    /// address may be forged. Audio from the signalling host is accepted; playing waits.
+    /// Nothing is sent before the caller's ACK, because its source address may be spoofed. Audio from the signalling
+    /// host is accepted; playback waits.
     Unconfirmed,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum DtmfTransport {
-    /// As telephone events, where these are agreed (RFC 4733).
+    /// Telephone events (RFC 4733), if negotiated.
     #[default]
     Events,
-    /// As tones within the audio (ITU-T Q.23).
+    /// In-band tones (ITU-T Q.23).
     Tones,
-    /// Not with the audio: signalling carries them.
+    /// Out of band, in signalling.
     Signalled,
 }
 
-/// The result of offer and answer for a leg, from our side.
+/// A leg's negotiated media parameters, from our side.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LegMedia {
-    /// The address in the phone's SDP; `None` while it is not known (or was 0.0.0.0).
+    /// The address in the far end's SDP; `None` if unknown or 0.0.0.0.
     pub remote: Option<SocketAddr>,
-    /// The host that signals the leg. Behind a NAT it differs from the host in the SDP.
+    /// The signalling host. Behind NAT it differs from the SDP host.
     pub signalling: Option<IpAddr>,
-    /// The hosts that audio is exchanged with.
     pub reach: AllowedHosts,
-    /// True while we may send. False while the phone holds us (it sent `a=sendonly` or
-    /// `inactive`).
+    /// False while the far end has us on hold (`a=sendonly` or `inactive`).
     pub send: bool,
-    /// True while we accept audio. False while we hold the phone.
+    /// False while we have the far end on hold.
     pub receive: bool,
     pub codec: Codec,
-    /// The payload type we send it with.
+    /// The payload type that we send with.
     pub payload_type: u8,
-    /// The payload type we asked for. It may differ, as with events.
+    /// The payload type in our SDP, which may differ (RFC 3264 §5.1).
     pub own_payload_type: u8,
-    /// The payload type the phone wants for telephone events, where agreed.
+    /// The far end's telephone-event payload type, if negotiated.
     pub dtmf_payload_type: Option<u8>,
-    /// The payload type we asked for. It may differ (RFC 3264 §5.1), and phones send with either.
+    /// The telephone-event payload type in our SDP. It may differ (RFC 3264 §5.1), and phones send with either.
     pub dtmf_own_type: Option<u8>,
-    /// Steps a second in which events say how long they last: 8,000 or, with Opus, often 48,000.
+    /// The telephone-event clock rate: 8,000 or, with Opus, often 48,000.
     pub dtmf_clock_rate: u32,
     pub keys: DtmfTransport,
     /// Length of the packets we originate, in milliseconds; rounded to 10…60 in steps of 5.
     pub ptime_ms: u16,
-    /// True while the far end sends and takes fax in the place of sound, as datagrams of UDPTL (ITU-T
-    /// T.38). They pass only between two legs that both have this.
+    /// True while the far end uses UDPTL fax (ITU-T T.38) instead of audio. Fax is relayed only if both legs have this
+    /// set.
     pub fax: bool,
-    /// The far end has had audio from another node. It may be silent now, and goes on hearing.
+    /// The leg resumes after a failover, so the far end keeps receiving audio even if it is silent.
     pub goes_on: bool,
-    /// Our RTP sequence numbers follow this one ([`crate::sequence::after_failover`]). Only a leg's first
+    /// Our RTP sequence numbers start after this one ([`crate::sequence::after_failover`]). Only a leg's first
     /// configuration sets it.
     pub sequence_start: Option<u16>,
 }
 
 impl LegMedia {
-    /// The codec of an incoming packet: by the agreed payload type, or else by its static payload
-    /// type, because phones that offered several codecs may send any of them.
+    /// The codec of an inbound packet, by negotiated or else static payload type: phones that offered several codecs
+    /// may send any of them.
     pub(crate) fn codec_of(&self, payload_type: u8) -> Option<Codec> {
         if self.is_agreed(payload_type) {
             return Some(self.codec);
@@ -128,7 +126,7 @@ impl LegMedia {
         Codec::from_static_payload_type(payload_type)
     }
 
-    /// True for packets with the codec that was agreed.
+    /// True for either payload type of the negotiated codec.
     fn is_agreed(&self, payload_type: u8) -> bool {
         [self.payload_type, self.own_payload_type].contains(&payload_type)
     }
@@ -142,14 +140,13 @@ impl LegMedia {
         self.dtmf_payload_type.is_some() || self.keys == DtmfTransport::Tones
     }
 
-    /// True if the far end gets the keys that its peer sends as tones in another way, and so must
-    /// not hear the tones.
+    /// True if the far end receives DTMF out of band, so the peer's in-band tones must be removed.
     pub(crate) fn suppresses_inband_dtmf(&self) -> bool {
         self.dtmf_payload_type.is_some() || self.keys == DtmfTransport::Signalled
     }
 
-    /// Media in both directions, with a phone that signals from the host of its audio: the payload
-    /// type that we offer, telephone events on 101, 20 ms.
+    /// Defaults: sendrecv, signalling from the media host, our standard payload type, telephone events on 101, and 20
+    /// ms packets.
     pub const fn new(remote: SocketAddr, codec: Codec) -> Self {
         Self {
             remote: Some(remote),
@@ -176,24 +173,24 @@ impl LegMedia {
 pub enum Repeat {
     /// Ends with `PlayEnded { complete: true }`.
     Once,
-    /// Until stopped, without a gap between the rounds.
+    /// Loops seamlessly until stopped.
     Loop,
 }
 
-/// A telephone key: 0…9, `*`, `#`, A…D (RFC 4733 §3.2).
+/// A DTMF digit: 0…9, `*`, `#`, A…D (RFC 4733 §3.2).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Digit(u8);
 
-/// Keys in the order of their RFC 4733 event codes.
+/// Digits in the order of their RFC 4733 event codes.
 const KEYS: [char; 16] = ['0', '1', '2', '3', '4', '5', '6', '7', '8', '9', '*', '#', 'A', 'B', 'C', 'D'];
 
 impl Digit {
-    /// The key of this RFC 4733 event code, if it is a telephone key.
+    /// The digit for an RFC 4733 event code, if it is a DTMF event.
     pub const fn from_event(code: u8) -> Option<Self> {
         if code < 16 { Some(Self(code)) } else { None }
     }
 
-    /// The key written as this character; letters in either case.
+    /// Parses a digit, ignoring case.
     pub fn from_char(key: char) -> Option<Self> {
         let key = key.to_ascii_uppercase();
         let code = KEYS.iter().position(|k| *k == key)?;
@@ -223,7 +220,7 @@ pub enum Ringback {
     Off,
     /// While it sends no early media.
     Fallback(ToneZone),
-    /// Whatever it sends: its early media is not authorised (RFC 5009).
+    /// Regardless of what it sends: its early media is not authorised (RFC 5009).
     Always(ToneZone),
 }
 
@@ -242,18 +239,17 @@ pub struct EngineConfig {
     pub workers: usize,
     /// Ports of every local address; RTP takes the even ones, RTCP the next.
     pub ports: std::ops::RangeInclusive<u16>,
-    /// Port pairs in use at once over all addresses. Each takes two descriptors of the process.
+    /// Maximum port pairs in use over all addresses. Each takes two file descriptors.
     pub pairs_max: usize,
-    /// The phone is taken to be at another port of its host after this many packets in a row from
-    /// there.
+    /// Consecutive packets needed to latch onto a port other than the one in the SDP.
     pub latch_packets: u32,
-    /// Silence before `NoAudio` is reported.
+    /// Time without RTP before `NoAudio` is emitted.
     pub no_audio_after: Duration,
-    /// Packets that arrive within this time are handled together: a little delay saves work. Zero
-    /// handles each packet as it comes. Otherwise a worker with many legs gathers for a whole tick.
+    /// Packets arriving within this interval are processed together, trading a little delay for CPU. Zero processes
+    /// each immediately. If non-zero, a worker with many legs batches for a whole tick.
     pub gather: Duration,
-    /// The kernel relays the ordinary packets of talks, if the process may ask it to. For that a filter is put on
-    /// each interface by which phones are reached. The value is the machine's own address.
+    /// Enables the kernel relay, if the process has the capabilities. It attaches a filter to each interface that
+    /// routes to a far end. The value is this host's own address.
     pub in_kernel: Option<IpAddr>,
 }
 
@@ -278,7 +274,7 @@ mod tests {
     #[test]
     fn numbers_we_asked_for_mean_what_we_said() {
         let phone = SocketAddr::from(([127, 0, 0, 1], 4_000));
-        // The phone answered with numbers of its own: for keys the one that we had given to Opus.
+        // The answer uses its own payload types, and reuses our Opus type for DTMF.
         let media = LegMedia { payload_type: 96, dtmf_payload_type: Some(107), ..LegMedia::new(phone, Codec::Opus) };
         for (number, codec, is_event) in [
             (107, Some(Codec::Opus), false),

@@ -22,7 +22,7 @@ pub(crate) fn write(samples: &[i16]) -> Vec<u8> {
     file.extend([1, 0, 1, 0]);
     file.extend(SAMPLE_RATE.to_le_bytes());
     file.extend((2 * SAMPLE_RATE).to_le_bytes());
-    // Bytes and bits of a sample.
+    // Block align and bits per sample.
     file.extend([2, 0, 16, 0]);
     file.extend(b"data");
     file.extend(number(length));

@@ -1,7 +1,7 @@
-//! The loop of one media thread: poll, read, relay, carry out commands, send due frames.
+//! A media thread's loop: poll, read, relay, execute commands and send due frames.
 //!
-//! The worker alone owns its legs, and it never waits: events go to a bounded queue with a
-//! bounded backlog behind it. A panic ends the round, not the thread.
+//! The worker has sole ownership of its legs and never blocks: events go to a bounded queue with a bounded backlog. A
+//! panic aborts the round, not the thread.
 
 mod lanes;
 mod reordering;
@@ -31,8 +31,8 @@ use crate::types::{EngineConfig, LegKey};
 /// The poll token of the waker; legs have `slot * 2`, plus one for RTCP.
 const WAKE: u64 = u64::MAX;
 
-/// Added to the nice value of each worker's thread (sched(7)). A late packet is heard, but a late SIP message is not.
-/// On a full processor a worker gets nine times the share of another thread, so the others still run.
+/// Added to each worker thread's nice value (sched(7)): a late packet is audible, a late SIP message is not. On a
+/// saturated CPU a worker gets nine times the share of another thread, so the others still run.
 const NICE: i32 = -10;
 
 pub(crate) struct WorkerParts {
@@ -46,7 +46,7 @@ pub(crate) struct WorkerParts {
     pub(crate) kernel: Option<Arc<KernelRelay>>,
 }
 
-/// Figures of a worker that other threads may read at any time.
+/// A worker's counters, readable from any thread.
 #[derive(Debug, Default)]
 pub(crate) struct WorkerTotals {
     legs: AtomicU64,
@@ -106,8 +106,8 @@ impl WorkerTotals {
         }
     }
 
-    /// True while the kernel relays packets that do not wake the worker. If it is false after a command was queued,
-    /// the worker finds that command before it sleeps with an open lane.
+    /// True while the kernel relays packets that do not wake the worker. If it is false after a command was queued, the
+    /// worker sees that command before it sleeps with an open relay entry.
     pub(crate) fn has_offloads(&self) -> bool {
         fence(Ordering::SeqCst);
         self.legs_in_kernel.load(Ordering::Relaxed) > 0
@@ -117,6 +117,8 @@ impl WorkerTotals {
         for (ours, value) in self.pairs(tally) {
             ours.store(*value, Ordering::Relaxed);
         }
+        // Pairs with the fence in `has_offloads`: either the sender sees the open entry and wakes the worker, or the
+        // worker sees the command.
         fence(Ordering::SeqCst);
     }
 }
@@ -132,7 +134,7 @@ impl LegEventSink {
         Self { events, backlog: VecDeque::new(), tally: MediaTotals::default() }
     }
 
-    /// Reports an event without waiting. Events stay in order, also through the backlog.
+    /// Emits an event without blocking. Order is preserved, also through the backlog.
     pub(crate) fn emit(&mut self, event: Event) {
         self.retry();
         let event = Box::new(event);
@@ -182,7 +184,7 @@ pub(crate) fn spawn(parts: WorkerParts) -> io::Result<JoinHandle<()>> {
 pub(crate) struct Worker {
     rules: LegSettings,
     gather: Duration,
-    /// The last round has left no socket unread.
+    /// The last poll reported every ready socket.
     is_calm: bool,
     inbox: Receiver<Command>,
     waker: Arc<Waker>,
@@ -198,7 +200,7 @@ pub(crate) struct Worker {
     ticking: Option<usize>,
     clock: NtpClock,
     next_slow: Instant,
-    /// The first slot whose lane was checked in the last slow round.
+    /// The first slot whose relay entry was refreshed in the last housekeeping pass.
     check_turn: usize,
     receive: ReceiveBatch,
     send: SendBatch,
@@ -206,7 +208,7 @@ pub(crate) struct Worker {
 }
 
 impl Worker {
-    /// A worker without a thread, whose time begins at `start`.
+    /// A worker without a thread, on virtual time from `start`.
     pub(crate) fn simulated(parts: WorkerParts, start: Instant) -> io::Result<Self> {
         let poller = Poller::new()?;
         poller.add_waker(&parts.waker, WAKE)?;
@@ -215,7 +217,7 @@ impl Worker {
         Ok(worker)
     }
 
-    /// A round at a simulated time. It does not wait.
+    /// Runs one non-blocking round at a virtual time.
     pub(crate) fn step_at(&mut self, now: Instant) {
         let ready = self.poller.wait(Duration::ZERO);
         self.serve(ready, now);
@@ -270,6 +272,7 @@ impl Worker {
             }
             self.totals.publish(&mut self.sink.tally);
         }
+        // Queued commands may hold legs that are not adopted yet, and each leg must emit `Closed`.
         while let Ok(command) = self.inbox.try_recv() {
             self.obey(command, Instant::now());
         }
@@ -286,16 +289,16 @@ impl Worker {
         let ready = self.poller.wait(wait);
         let now = Instant::now();
         let sockets = self.serve(ready, now);
-        // Sleep for the rest of the gathering time, so that the next round handles several
-        // packets at once instead of being woken for each.
+        // Sleep for the rest of the batch interval, so that the next round handles several packets instead of waking
+        // for each.
         if sockets > 0 && self.inbox.is_empty() {
             let until = self.gathers_until(now);
             std::thread::sleep(until.saturating_duration_since(Instant::now()));
         }
     }
 
-    /// When the round after the one at `now` begins at the earliest. A crowded worker has one for each
-    /// tick. Phones send at multiples of that, so all packets of a phone wait equally long.
+    /// The earliest start of the next round. A worker with many legs runs one per tick. Packet times are multiples of a
+    /// tick, so all packets of a far end are delayed equally.
     fn gathers_until(&self, now: Instant) -> Instant {
         if self.slots.len() >= limits::CROWDED_LEGS && !self.gather.is_zero() && self.is_calm {
             self.schedule.time_of(self.schedule.next_tick(now))
@@ -304,10 +307,10 @@ impl Worker {
         }
     }
 
-    /// Does everything that there is to do now. Returns how many sockets were read.
+    /// Processes commands, ready sockets and timers. Returns how many sockets were read.
     fn serve(&mut self, ready: usize, now: Instant) -> usize {
-        // Commands first: a command given before a packet came must hold for that packet. If a
-        // command gives a slot to another leg, the code below finds nothing to read there.
+        // Commands first: one issued before a packet arrived must apply to that packet. If a command reassigns a slot,
+        // the read below simply finds nothing.
         for _ in 0..limits::COMMANDS_PER_ROUND {
             let Ok(command) = self.inbox.try_recv() else {
                 break;
@@ -315,6 +318,7 @@ impl Worker {
             self.obey(command, now);
         }
         let mut sockets = 0;
+        // A full poll may have left ready sockets unreported, so the next round must not wait for a tick.
         self.is_calm = ready < limits::POLL_EVENTS;
         for n in 0..ready {
             match self.poller.token(n) {
@@ -330,6 +334,7 @@ impl Worker {
         self.run_ticks(now);
         if now >= self.next_slow {
             self.next_slow = now + limits::SLOW_ROUND;
+            // Account for offloaded packets first, or housekeeping would see an RTP timeout and report stale counts.
             self.check_offloads(now);
             let mut mixed = 0;
             for leg in self.legs.iter_mut().flatten() {
@@ -343,7 +348,7 @@ impl Worker {
         sockets
     }
 
-    /// While nobody speaks at a far end that sends nothing then, those who hear it get comfort noise or ringback.
+    /// Sends comfort noise, ringback or keep-alives where a far end is sending nothing.
     fn fill_pauses(&mut self, now: Instant) {
         for slot in 0..self.legs.len() {
             let Some(Some(leg)) = self.legs.get_mut(slot) else {
@@ -364,6 +369,7 @@ impl Worker {
     }
 
     fn wait(&self, now: Instant) -> Duration {
+        // Commands beyond the per-round limit, and deferred ones, have no pending wake-up.
         if !self.inbox.is_empty() {
             return Duration::ZERO;
         }
@@ -386,6 +392,7 @@ impl Worker {
             return;
         }
         for _ in 0..limits::BATCHES_PER_ROUND {
+            // Account for the kernel's packets first, so that those read here continue the peer's sequence numbers.
             self.stop_offload(slot);
             let Some(Some(leg)) = self.legs.get(slot) else {
                 return;
@@ -394,7 +401,7 @@ impl Worker {
             self.relay(slot, count, now);
             self.schedule_release(slot);
             if let Some(peer) = peer {
-                // A pause may have begun, for which noise is sent.
+                // The peer may now need comfort noise.
                 self.schedule_slot(peer, now);
             }
             if count < limits::BATCH {
@@ -407,7 +414,7 @@ impl Worker {
         let Self { legs, receive, send, rules, clock, sink, .. } = self;
         let peer = legs.get(slot).and_then(Option::as_ref).and_then(|leg| leg.peer);
         let datagrams = receive.datagrams_with_age(count);
-        // The wait for this round is no jitter of the network.
+        // Time spent waiting for this round is not network jitter.
         let came = |age: Duration| now.checked_sub(age.min(limits::TICK)).unwrap_or(now);
         if let Some(peer) = peer
             && let Ok([Some(leg), Some(other)]) = legs.get_disjoint_mut([slot, peer])
@@ -418,7 +425,7 @@ impl Worker {
                     continue;
                 };
                 leg.feed_listeners(&received, age, now);
-                // Its digits were taken above. As audio it is too old to be relayed.
+                // DTMF was already extracted above; the audio is too old to relay.
                 if received.is_stale(age) {
                     leg.stale_dropped += 1;
                     sink.tally.stale_dropped += 1;
@@ -427,10 +434,11 @@ impl Worker {
                     last = OffloadPacket::from_received(&received);
                 }
             }
+            // The kernel would keep sending the other direction to the old address.
             if leg.latched_source() != phone {
                 other.stop_offload(leg, now, sink);
             }
-            // A packet that the firewall has refused must not be followed by others that go past it.
+            // Do not offload after a failed send: the kernel relay would bypass a firewall that rejected it.
             if other.flush(send, sink)
                 && let Some(last) = last
             {
@@ -448,11 +456,13 @@ impl Worker {
     }
 
     fn read_reports(&mut self, slot: usize, now: Instant) {
+        // A report is compared with `packets_sent`, which must include offloaded packets.
         self.sync_offloads(slot);
         let Some(Some(leg)) = self.legs.get_mut(slot) else {
             return;
         };
         let count = self.receive.receive(&leg.sockets.rtcp);
+        // Browsers use rtcp-mux. The socket is still drained, because polling is level-triggered.
         if leg.is_webrtc() {
             return;
         }
@@ -526,7 +536,7 @@ impl Worker {
         };
         self.sync_offloads(slot);
         if let Some(Some(leg)) = self.legs.get(slot) {
-            // If the caller stopped waiting, nobody needs the answer.
+            // The caller may have timed out.
             let _ = reply.try_send(leg.stats());
         }
     }
@@ -539,6 +549,7 @@ impl Worker {
         let Some(slot) = self.slot(key) else {
             return;
         };
+        // The command may change what is relayed, and must apply to the very next packet.
         self.stop_offloads(slot);
         if let Some(Some(leg)) = self.legs.get_mut(slot) {
             act(leg, &mut self.sink);
@@ -585,7 +596,7 @@ impl Worker {
         let Some(mut leg) = self.slot(key).and_then(|slot| self.take(slot)) else {
             return;
         };
-        // Tick numbers of this worker mean nothing at the next one.
+        // Tick numbers are local to this worker.
         leg.due = None;
         if reply.try_send(leg).is_err() {
             tracing::error!(%key, "media leg handed off to an unavailable worker");
@@ -618,7 +629,7 @@ impl Worker {
         }
     }
 
-    /// Ends the relay from a leg and to it.
+    /// Ends the relay in both directions.
     fn unbridge(&mut self, slot: usize) {
         let leg = self.legs.get(slot).and_then(Option::as_ref);
         let peer = leg.and_then(|leg| leg.peer);
@@ -641,7 +652,7 @@ impl Worker {
         }
     }
 
-    /// Enters a leg into the schedule if it has something to send and is not entered already.
+    /// Schedules a leg if it has frames to send and is not scheduled yet.
     fn schedule_leg(&mut self, key: LegKey, now: Instant) {
         if let Some(slot) = self.slot(key) {
             self.schedule_slot(slot, now);
@@ -667,6 +678,7 @@ impl Worker {
                 if let Some(Some(leg)) = self.legs.get_mut(slot)
                     && let Some(before) = leg.due
                 {
+                    // Only a leg that has missed a frame needs its timestamp resynchronised.
                     if before < due {
                         leg.on_stall();
                     }
@@ -687,6 +699,7 @@ impl Worker {
         let Some(Some(leg)) = self.legs.get_mut(slot) else {
             return;
         };
+        // Wheel entries are not cancelled, so this one may belong to a leg that has closed or moved.
         if leg.due != Some(tick) {
             return;
         }
@@ -695,16 +708,17 @@ impl Worker {
         leg.tick(due, now, &self.rules, &mut self.send, &mut self.sink);
         leg.flush(&mut self.send, &mut self.sink);
         self.ticking = None;
+        // Count from the scheduled tick rather than from now, so that late rounds do not accumulate drift.
         leg.due = leg.has_frames().then(|| tick + leg.frame_ticks());
         if let Some(due) = leg.due {
             self.schedule.reinsert(slot, due);
         }
     }
 
-    /// Called after a round that ended in a panic, because the ticks of that round are lost:
-    /// enters every leg that has something to send. If the panic happened in a leg's tick, that
-    /// leg stops sending.
+    /// Reschedules every leg with frames to send, after a panic has lost a round's ticks. If the panic was in a leg's
+    /// tick, that leg stops sending.
     fn enter_all(&mut self, now: Instant) {
+        // Packets left in the batch would be sent from another leg's socket.
         self.send.clear();
         if let Some(slot) = self.ticking.take()
             && let Some(Some(leg)) = self.legs.get_mut(slot)

@@ -1,6 +1,6 @@
-//! Cost of parsing and of whole calls. `calls` runs a bare back-to-back user agent between a
-//! caller and a callee on loopback and reports the CPU time of all three endpoints together,
-//! kernel included. The two legs of the B2BUA are half of the four legs measured.
+//! Benchmarks parsing and complete calls. `calls` runs a minimal B2BUA between a caller and a callee on loopback, and
+//! reports the combined CPU time of all three endpoints, including kernel time. The B2BUA accounts for two of the four
+//! legs measured.
 #![allow(clippy::unwrap_used)]
 
 use bytes::Bytes;

@@ -1,9 +1,8 @@
-//! Our answers to digest challenges (RFC 3261 §22.2 and §22.3, RFC 7616, RFC 8760).
+//! Client-side digest authentication (RFC 3261 §22.2 and §22.3, RFC 7616, RFC 8760).
 //!
-//! An answer lets its receiver try passwords at leisure. So only realms that were named are
-//! answered, and each nonce once: a server that refuses an answer with another nonce has to say
-//! that the nonce was stale, or the password counts as refused. There is no state here: the request
-//! that was refused carries the answers it was given.
+//! A digest response allows an offline dictionary attack. So only configured realms are answered, and each nonce only
+//! once: a server that challenges again with a new nonce must set `stale`, or the password counts as rejected. This
+//! module is stateless: the challenged request carries the credentials already sent.
 
 use crate::digest::{ClientChallenge, DigestParams, authorize};
 use crate::message::{HeaderName, Request, Response};
@@ -12,7 +11,7 @@ use crate::message::{HeaderName, Request, Response};
 pub struct Credentials {
     pub user: String,
     pub password: String,
-    /// Realms that are answered; every realm if none is named.
+    /// The realms to authenticate to; any realm if empty.
     pub realms: Vec<String>,
 }
 
@@ -23,8 +22,8 @@ impl std::fmt::Debug for Credentials {
 }
 
 impl Credentials {
-    /// Adds our answers to a request that was challenged. False when there is nothing new to
-    /// answer: then the refusal is final.
+    /// Adds credentials to a challenged request. False if there is no new challenge, in which case the rejection is
+    /// final.
     #[must_use]
     pub fn answer_challenge(&self, request: &mut Request, response: &Response) -> bool {
         let Some((challenges, answers)) = headers_of(response.status) else {
@@ -37,7 +36,7 @@ impl Credentials {
             let Some(challenge) = ClientChallenge::parse(challenge) else {
                 continue;
             };
-            // Of several challenges of a realm, the server prefers the first (RFC 8760 §2.4).
+            // Of several challenges for a realm, the server prefers the first (RFC 8760 §2.4).
             if seen.contains(&challenge.realm) || !self.is_for(&challenge.realm) {
                 continue;
             }
@@ -58,7 +57,7 @@ impl Credentials {
     }
 }
 
-/// The realm of the first challenge in a response that we could answer.
+/// The realm of the first supported challenge in a response.
 #[must_use]
 pub fn realm_of(response: &Response) -> Option<String> {
     let (challenges, _) = headers_of(response.status)?;
@@ -66,7 +65,7 @@ pub fn realm_of(response: &Response) -> Option<String> {
     all.find_map(ClientChallenge::parse).map(|challenge| challenge.realm)
 }
 
-/// The headers of the challenges in a response with this status, and of their answers.
+/// The challenge and authorization header names for a response status.
 fn headers_of(status: u16) -> Option<(HeaderName, HeaderName)> {
     match status {
         401 => Some((HeaderName::WwwAuthenticate, HeaderName::Authorization)),
@@ -75,8 +74,8 @@ fn headers_of(status: u16) -> Option<(HeaderName, HeaderName)> {
     }
 }
 
-/// True unless the request was refused with an answer to this realm already. If only the nonce of
-/// that answer was too old, the server says so and names another.
+/// False if the request already carried credentials for this realm, unless the challenge is `stale` and has a new
+/// nonce.
 fn is_new(request: &Request, answers: &HeaderName, challenge: &ClientChallenge) -> bool {
     let given = request.headers.get_all(answers).filter_map(DigestParams::parse);
     let mut given = given.filter(|fields| is_of(fields, &challenge.realm));
@@ -90,7 +89,7 @@ fn is_of(fields: &DigestParams<'_>, realm: &str) -> bool {
     fields.value("realm").as_deref() == Some(realm)
 }
 
-/// Puts an answer into a request, instead of an earlier one for the same realm.
+/// Sets a request's credentials for `realm`, replacing earlier ones.
 fn replace(request: &mut Request, answers: &HeaderName, realm: &str, value: String) {
     let is_other = |value: &&str| DigestParams::parse(value).is_none_or(|fields| !is_of(&fields, realm));
     let others = request.headers.get_all(answers).filter(is_other);

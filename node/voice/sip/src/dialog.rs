@@ -1,9 +1,7 @@
-//! The dialog of one leg (RFC 3261 §12): everything needed to send in-dialog requests and to
-//! judge those received.
+//! The dialog of one leg (RFC 3261 §12): the state needed to send in-dialog requests and to validate received ones.
 //!
-//! A [`Dialog`] is plain values and can be serialized; it is the SIP part of a checkpoint. It
-//! owns copies, never parts of a datagram. Transactions and timers are not in it: the node that
-//! imports it builds them anew.
+//! A [`Dialog`] is plain serialisable data, and is the SIP part of a checkpoint. It owns its strings and never borrows
+//! from a datagram. It excludes transactions and timers, which the importing node recreates.
 
 use crate::limits;
 use crate::message::{
@@ -24,15 +22,13 @@ pub type TrunkRouter = Arc<dyn Fn(&Uri, &Flow) -> Option<Flow> + Send + Sync>;
 /// have sent requests after the checkpoint; ours must have higher numbers.
 pub const IMPORT_CSEQ_JUMP: u32 = 100;
 
-/// Smallest difference of the CSeq between two epochs. A checkpoint is not renewed with each
-/// request, so a dialog may be taken over twice from the same one; the numbers must rise all the
-/// same.
+/// Minimum CSeq difference between two epochs. A checkpoint is not refreshed on every request, so a dialog may fail
+/// over twice from the same one, and the CSeq must still increase.
 const EPOCH_CSEQ_STEP: u32 = 100_000;
-/// Number of epochs after which these steps begin anew, so that CSeq stays below 2^31 (RFC 3261
-/// §8.1.1.5).
+/// The number of epochs after which these steps wrap, so that CSeq stays below 2^31 (RFC 3261 §8.1.1.5).
 const EPOCHS: u32 = 20_000;
 
-/// A sequence number above all that owners before this epoch have used.
+/// A CSeq above any that the owners in earlier epochs have used.
 pub(crate) fn first_cseq(epoch: u32) -> u32 {
     (epoch % EPOCHS) * EPOCH_CSEQ_STEP
 }
@@ -55,7 +51,6 @@ pub struct SessionTimer {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dialog {
     pub token: LegToken,
-    /// Which side started it.
     pub role: Role,
     pub call_id: String,
     pub local_tag: String,
@@ -67,10 +62,10 @@ pub struct Dialog {
     pub remote: NameAddr,
     /// Request-URI of our in-dialog requests: the peer's Contact.
     pub remote_target: Uri,
-    /// The proxies our INVITE went through, as the phone registered them (RFC 3327). They are the
-    /// route if the answer names none; without them the phone may be out of reach.
+    /// The Path that the phone registered (RFC 3327), which our INVITE followed. It becomes the route set if the
+    /// response has no Record-Route, since the phone may be unreachable without it.
     pub path: Vec<String>,
-    /// Routes in the order we write them.
+    /// In Route header order.
     pub route_set: Vec<String>,
     pub local_cseq: u32,
     pub remote_cseq: Option<u32>,
@@ -87,10 +82,10 @@ pub struct Dialog {
     pub sdp_version: u64,
     pub local_sdp: Option<String>,
     pub remote_sdp: Option<String>,
-    /// True when the peer's Allow names UPDATE.
+    /// Whether the peer's Allow header lists UPDATE.
     pub peer_updates: bool,
-    /// True when the peer answers OPTIONS, if only by 405: it has said what it takes, as phones do (RFC 3261
-    /// §13.2.1 and §13.3.1.4).
+    /// Whether the peer is expected to respond to OPTIONS, if only with a 405. Inferred from an Allow or Supported
+    /// header, which phones send (RFC 3261 §13.2.1 and §13.3.1.4).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub peer_options: bool,
 }
@@ -98,9 +93,9 @@ pub struct Dialog {
 /// Position of an in-dialog request in the sequence (RFC 3261 §12.2.2).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CSeqOrder {
-    /// A new number; it is now the last one.
+    /// Higher than the last number, which it replaces.
     Next,
-    /// At or below the last number: answer 500.
+    /// At or below the last number: respond with 500.
     Old,
 }
 
@@ -116,6 +111,7 @@ impl Dialog {
         remote.params.clear();
         let remote_target = headers.contact_uri().unwrap_or_else(|| remote.uri.clone());
         let mut flow = flow;
+        // Some phones listen on a different port than they send from.
         if flow.protocol == Protocol::Udp
             && let Some(listens) = listen_address(request, flow.remote, &remote_target)
         {
@@ -177,13 +173,14 @@ impl Dialog {
             self.remote_target = target;
         }
         let mut routes = record_routes(headers);
+        // A UAC takes the Record-Route entries in reverse order (RFC 3261 §12.1.2).
         routes.reverse();
         self.route_set = if routes.is_empty() { self.path.clone() } else { routes };
         self.peer_updates = headers.has_token(&HeaderName::Allow, "UPDATE");
         self.peer_options = says_what_it_takes(headers);
     }
 
-    /// Checks the sequence number of an in-dialog request and remembers it.
+    /// Validates and records the CSeq of an in-dialog request.
     pub fn check_cseq(&mut self, number: u32) -> CSeqOrder {
         advance_cseq(&mut self.remote_cseq, number)
     }
@@ -214,15 +211,14 @@ impl Dialog {
         self.build(Method::Ack, number)
     }
 
-    /// The dialog as another node continues it, under an epoch higher than all before. A
-    /// connection ended with its owner, so the peer is reached at its Contact, or at the first
-    /// proxy on the way to it.
+    /// The dialog as resumed by another node, under a higher epoch. Any connection was lost with the previous owner, so
+    /// the peer is reached at its Contact or at the first proxy in the route set.
     #[must_use]
     pub fn into_resumed(mut self, epoch: u32) -> Self {
         let least = first_cseq(epoch);
         self.local_cseq = least.max(self.local_cseq.saturating_add(IMPORT_CSEQ_JUMP));
         self.flow.connection = None;
-        // Over TLS we call servers only, and those listen where we have called them.
+        // Outbound TLS calls go only to servers, which listen at the address that we dialled.
         let listens_there = self.flow.protocol == Protocol::Tls && self.role == Role::Uac;
         if self.flow.protocol.is_reliable()
             && !listens_there
@@ -244,8 +240,8 @@ impl Dialog {
         first.map_or_else(|| self.remote_target.clone(), |first| first.uri)
     }
 
-    /// The flow for in-dialog requests (RFC 3261 §12.2.1.1). Only a trunk may name another next hop than the one that
-    /// the dialog began with: a phone could name any third party, or an address behind its NAT.
+    /// The flow for in-dialog requests (RFC 3261 §12.2.1.1). Only a trunk may change the next hop from the dialog's
+    /// initial one: a phone could specify any third party, or an address behind its NAT.
     #[must_use]
     pub fn request_flow(&self, router: Option<&TrunkRouter>) -> Flow {
         let own = self.flow;
@@ -254,8 +250,9 @@ impl Dialog {
         next.filter(|next| !is_connected(next)).unwrap_or(own)
     }
 
-    /// True if we are the called side and have sent no request in this dialog yet.
+    /// True if we are the UAS and have sent no request in this dialog yet.
     pub(crate) fn is_unused(&self) -> bool {
+        // Failover advances the CSeq by multiples of the jump, so this also holds for a resumed dialog.
         self.role == Role::Uas && self.local_cseq.is_multiple_of(IMPORT_CSEQ_JUMP)
     }
 
@@ -289,22 +286,22 @@ impl Dialog {
     }
 }
 
-/// The Contact value that names our address of a flow. A far end that is addressed by `sips` wants that from
-/// us too (RFC 3261 §12.1.1), which we can promise only where the flow is secure.
+/// Our Contact value for a flow. If the far end uses `sips`, our Contact must too (RFC 3261 §12.1.1), which is possible
+/// only on a secure flow.
 pub(crate) fn contact_of(flow: &Flow, theirs: &Scheme) -> String {
     let host = format_host(flow.local.ip());
     let port = flow.local.port();
     let is_sips = *theirs == Scheme::Sips && flow.protocol.is_secure();
     let scheme = if is_sips { "sips" } else { "sip" };
     match flow.protocol.parameter() {
-        // The scheme says it already (RFC 3261 §26.2.2).
+        // `sips` already implies TLS (RFC 3261 §26.2.2).
         Some("tls") if is_sips => format!("<{scheme}:{host}:{port}>"),
         Some(transport) => format!("<{scheme}:{host}:{port};transport={transport}>"),
         None => format!("<{scheme}:{host}:{port}>"),
     }
 }
 
-/// Compares a sequence number with the last one, which it becomes if it is higher.
+/// Compares a CSeq with the last one, and records it if it is higher.
 pub(crate) fn advance_cseq(last: &mut Option<u32>, number: u32) -> CSeqOrder {
     if last.is_some_and(|last| number <= last) {
         return CSeqOrder::Old;

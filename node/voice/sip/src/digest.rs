@@ -1,14 +1,12 @@
 //! Digest authentication (RFC 7616, RFC 8760; MD5 as in RFC 2617 for older phones).
 //!
-//! Server: a nonce is a time and a MAC for one source address, under a key that this process drew
-//! when it started. So an answer is valid only at the node that sent the challenge, until that
-//! process ends, and only from the challenged address; in any other case the phone is challenged
-//! once more. Used answers are remembered here, up to a limit, so that none is accepted twice.
-//! Secrets are passed in as HA1. Client: one answer to one challenge; which challenges are answered
-//! is decided in [`crate::credentials`].
+//! Server: a nonce is a timestamp and a MAC bound to one source address, under a random per-process key. So a response
+//! is valid only on the process that sent the challenge, and only from the challenged address; otherwise the phone is
+//! challenged again. A bounded replay cache ensures that no response is accepted twice. Secrets are passed in as HA1.
+//! Client: computes the response to one challenge; [`crate::credentials`] decides which challenges are answered.
 //!
-//! The `uri` of an answer is hashed as given. It must name the same resource as the Request-URI
-//! (RFC 7616 §3.4.6), in any form that phones write it: [`DigestResponse::matches_uri`].
+//! The `uri` of a response is hashed as given. It must identify the same resource as the Request-URI (RFC 7616 §3.4.6),
+//! in any form that phones use: see [`DigestResponse::matches_uri`].
 
 use crate::limits;
 use crate::message::text::{split_once, trim};
@@ -23,12 +21,12 @@ use std::net::IpAddr;
 use std::time::{SystemTime, UNIX_EPOCH};
 use subtle::ConstantTimeEq;
 
-/// Length of our nonces: time, chance and MAC.
+/// Length of our nonces: timestamp, salt and MAC.
 const NONCE_BYTES: usize = 8 + 1 + 8 + 1 + 24;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
 pub enum Algorithm {
-    /// `SHA-512-256`. We answer it, and offer it to no phone.
+    /// `SHA-512-256`: supported as a client, but never offered to phones.
     Sha512_256,
     Sha256,
     Md5,
@@ -44,7 +42,7 @@ impl Algorithm {
         }
     }
 
-    /// The algorithm of this name, in any case.
+    /// Parses an algorithm name, case-insensitively.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
         [Self::Sha512_256, Self::Sha256, Self::Md5]
@@ -52,7 +50,7 @@ impl Algorithm {
             .find(|algorithm| algorithm.as_str().eq_ignore_ascii_case(name))
     }
 
-    /// The hash of these parts with colons between them.
+    /// The hash of `parts`, joined with colons.
     fn hash(self, parts: &[&str]) -> Hex {
         match self {
             Self::Sha512_256 => hash_with::<Sha512_256>(parts),
@@ -73,7 +71,7 @@ fn hash_with<D: Digest>(parts: &[&str]) -> Hex {
     Hex::of(&digest.finalize())
 }
 
-/// A hash of at most 32 bytes in lower case hexadecimal, which needs no memory of its own.
+/// A hash of at most 32 bytes in lower-case hex, stored inline to avoid an allocation.
 struct Hex {
     digits: [u8; 64],
     length: usize,
@@ -130,13 +128,13 @@ impl Challenge {
     }
 }
 
-/// An Authorization value as sent.
+/// A parsed Authorization header value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DigestResponse {
     /// User name that the sender claims.
     pub user: String,
     pub realm: String,
-    /// Algorithm; MD5 when not named.
+    /// MD5 if unspecified.
     pub algorithm: Algorithm,
     nonce: String,
     uri: String,
@@ -150,23 +148,22 @@ pub struct DigestResponse {
 pub enum DigestVerdict {
     /// The sender knows the secret.
     Good,
-    /// The answer cannot be judged: the nonce is too old, was used before, or was not made here
-    /// for this source. Challenge again with `stale=true`, so that the phone does not ask its
-    /// user for the password.
+    /// The nonce is expired, already used, or was not issued by this process for this source. Challenge again with
+    /// `stale=true`, so that the phone does not prompt for the password.
     Stale,
     /// The sender does not know the secret.
     Bad,
 }
 
 impl DigestResponse {
-    /// Reads an Authorization or Proxy-Authorization value; `None` for other schemes and for
-    /// values that lack a part.
+    /// Parses an Authorization or Proxy-Authorization value; `None` for other schemes or if a required parameter is
+    /// missing.
     #[must_use]
     pub fn parse(value: &str) -> Option<Self> {
         let fields = DigestParams::parse(value)?;
         let algorithm = fields.algorithm()?;
         if algorithm == Algorithm::Sha512_256 {
-            // Nobody was asked for it.
+            // We never offer this algorithm.
             return None;
         }
         Some(Self {
@@ -182,11 +179,10 @@ impl DigestResponse {
         })
     }
 
-    /// True when the `uri` of the answer names the same resource as the Request-URI `target`.
-    /// These differences do not matter: port and parameters, `sips` instead of `sip`, another
-    /// spelling of the user, another host if `is_ours` holds for both, and a missing user,
-    /// because testers such as SIPp write only the server. Another user, another host or a URI
-    /// that is no SIP URI does not match.
+    /// Whether the digest `uri` identifies the same resource as the Request-URI `target`. It ignores port and
+    /// parameters, `sips` versus `sip`, the encoding of the user part, a different host if `is_ours` holds for both,
+    /// and a missing user, because tools such as SIPp send only the server. Any other user or host does not match, and
+    /// a non-SIP URI must be identical.
     #[must_use]
     pub fn matches_uri(&self, target: &Uri, is_ours: impl Fn(&str) -> bool) -> bool {
         let Some(uri) = Uri::parse(&self.uri).filter(Uri::is_sip) else {
@@ -199,7 +195,7 @@ impl DigestResponse {
         same_user && same_host
     }
 
-    /// The first Digest answer for this realm among a request's Authorization headers.
+    /// The first digest response for `realm` in a request's Authorization and Proxy-Authorization headers.
     #[must_use]
     pub fn from_request(request: &crate::message::Request, realm: &str) -> Option<Self> {
         request
@@ -211,9 +207,9 @@ impl DigestResponse {
     }
 }
 
-/// Makes nonces, verifies answers, and remembers which counts (`nc`) of each nonce were used.
+/// Issues nonces, verifies responses, and tracks the nonce counts (`nc`) used.
 pub struct Verifier {
-    /// Has taken in the key of the nonces.
+    /// An HMAC initialised with the nonce key.
     keyed: Hmac<Sha256>,
     used: Mutex<Used>,
 }
@@ -232,19 +228,19 @@ impl Default for Verifier {
 
 #[derive(Debug, Default)]
 struct Used {
-    /// The highest count used, and which of the 64 counts up to it.
+    /// The highest count used, and a bitmap of the 64 counts up to it.
     counts: HashMap<Stamp, (u32, u64)>,
     /// Nonces in the order of their first use.
     order: VecDeque<Stamp>,
-    /// Creation time of the youngest nonce that was forgotten early because the table was full. A
-    /// nonce as old as that, or older, is accepted only if it is still remembered.
+    /// Issue time of the newest nonce that was evicted early because the cache was full. A nonce that old or older is
+    /// accepted only if it is still cached.
     forgotten_s: Option<u64>,
 }
 
-/// Identifies a nonce. Two nonces of the same second are equal with a probability of 1 in 2^32.
+/// Identifies a nonce. Two nonces from the same second collide with a probability of 1 in 2^32.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 struct Stamp {
-    /// When the nonce was made, s since 1970.
+    /// Issue time, in seconds since 1970.
     made_s: u64,
     chance: u32,
 }
@@ -256,7 +252,7 @@ impl Stamp {
 }
 
 impl Verifier {
-    /// A verifier that knows no nonce yet. Nonces made before this process started are not valid.
+    /// A verifier with a fresh random key, so nonces from earlier processes are invalid.
     #[must_use]
     pub fn new() -> Self {
         let keyed = Hmac::new_from_slice(&rand::random::<[u8; 32]>());
@@ -273,7 +269,7 @@ impl Verifier {
         nonce
     }
 
-    /// Judges an answer that came from `source` against the HA1 of its user for its algorithm.
+    /// Verifies a response from `source` against the user's HA1 for its algorithm.
     #[must_use]
     pub fn verify(
         &self,
@@ -283,6 +279,8 @@ impl Verifier {
         ha1: &str,
         now: SystemTime,
     ) -> DigestVerdict {
+        // Check the nonce before the password, so that a node that did not issue it cannot be used as a password
+        // oracle.
         let Some(stamp) = self.stamp_of(answer, source) else {
             return DigestVerdict::Stale;
         };
@@ -305,8 +303,7 @@ impl Verifier {
         if self.used.lock().take(stamp, count, now_s) { DigestVerdict::Good } else { DigestVerdict::Stale }
     }
 
-    /// Reads the identity of the answer's nonce; `None` when the nonce was not made here for this
-    /// source.
+    /// Authenticates and parses the response's nonce; `None` unless this verifier issued it for `source`.
     fn stamp_of(&self, answer: &DigestResponse, source: IpAddr) -> Option<Stamp> {
         let (signed, mac) = answer.nonce.rsplit_once('-')?;
         let ours = self.mac(signed, &answer.realm, source).is(mac);
@@ -330,17 +327,17 @@ impl Verifier {
     }
 }
 
-/// The use of a nonce that an answer stands for.
+/// Which use of a nonce a response represents.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Count {
-    /// Its `nc`.
+    /// The `nc` parameter.
     Of(u32),
-    /// An answer without `qop` is the same each time, so the nonce can be used once only.
+    /// A response without `qop` is always the same, so the nonce is single-use.
     Only,
 }
 
 impl Used {
-    /// Marks one use of a nonce as taken; false when it was taken before.
+    /// Records a use of a nonce; false if it is a replay.
     fn take(&mut self, nonce: Stamp, count: Count, now_s: u64) -> bool {
         if let Some((highest, seen)) = self.counts.get_mut(&nonce) {
             let Count::Of(count) = count else {
@@ -351,6 +348,8 @@ impl Used {
                 *highest = count;
                 return true;
             }
+            // Requests may be reordered, so lower counts are allowed. One outside the window may have been used, and
+            // counts as a replay.
             let bit = 1_u64.checked_shl(*highest - count).unwrap_or(0);
             let fresh = bit != 0 && *seen & bit == 0;
             *seen |= bit;
@@ -371,6 +370,7 @@ impl Used {
         self.order.push_back(nonce);
         let used = match count {
             Count::Of(count) => (count, 1),
+            // Mark every count as used, so that the nonce cannot be reused with `qop` either.
             Count::Only => (u32::MAX, u64::MAX),
         };
         self.counts.insert(nonce, used);
@@ -399,17 +399,17 @@ fn seconds(time: SystemTime) -> u64 {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClientChallenge {
     pub realm: String,
-    /// Algorithm; MD5 when not named.
+    /// MD5 if unspecified.
     pub algorithm: Algorithm,
     pub nonce: String,
-    /// The server says that only the nonce of the last answer was wrong, because it was too old.
+    /// The server rejected the last response only because its nonce had expired.
     pub stale: bool,
     opaque: Option<String>,
     qop: bool,
 }
 
 impl ClientChallenge {
-    /// Reads a WWW-Authenticate or Proxy-Authenticate value; `None` when it cannot be answered.
+    /// Parses a WWW-Authenticate or Proxy-Authenticate value; `None` if it is unsupported.
     #[must_use]
     pub fn parse(value: &str) -> Option<Self> {
         let fields = DigestParams::parse(value)?;
@@ -465,7 +465,7 @@ pub fn authorize(challenge: &ClientChallenge, user: &str, password: &str, method
     out
 }
 
-/// A text as it stands between quotes (RFC 3261 §25.1). The hash is made of the text itself.
+/// Escapes `text` for a quoted-string (RFC 3261 §25.1). The hash is computed over the unescaped text.
 fn quotable(text: &str) -> String {
     text.replace('\\', "\\\\").replace('"', "\\\"")
 }
@@ -482,7 +482,7 @@ impl<'a> DigestParams<'a> {
         if !scheme.eq_ignore_ascii_case("Digest") {
             return None;
         }
-        // An answer has about nine.
+        // A response has about nine parameters.
         let mut pairs = Vec::with_capacity(12);
         let listed = crate::message::split_list(rest).filter_map(|pair| split_once(pair, b'='));
         pairs.extend(listed.map(|(name, value)| (trim(name), trim(value))));

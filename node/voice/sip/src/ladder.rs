@@ -1,8 +1,8 @@
-//! A buffer of recent SIP messages, indexed by thread: a leg, or what [`crate::trace`] groups together.
+//! A ring buffer of recent SIP messages, indexed by trace key: a leg, or a group defined by [`crate::trace`].
 //!
-//! The oldest leave first. Passwords, keys and digits are taken out when a message is read.
+//! The oldest are evicted first. Credentials, keys and DTMF digits are redacted on read.
 //!
-//! Invariant: the messages together never take more memory than the endpoint was given for them.
+//! Invariant: total memory never exceeds the configured budget.
 
 use crate::limits;
 use crate::message::repair;
@@ -15,19 +15,19 @@ use std::hash::{BuildHasher, RandomState};
 use std::net::SocketAddr;
 use std::time::SystemTime;
 
-/// Memory that a message takes besides its bytes: its place, and room that its buffer does not use.
+/// Per-message memory overhead: the queue slot and unused buffer capacity.
 const OVERHEAD: usize = 512;
 
-/// Headers that prove a password.
+/// Headers that carry credentials.
 const PROOFS: [&str; 4] = ["authorization", "proxy-authorization", "authentication-info", "proxy-authentication-info"];
-/// Lines of an SDP with keys and passwords.
+/// SDP lines that carry keys or passwords.
 const KEYS: [&str; 4] = ["a=crypto:", "a=key-mgmt:", "a=ice-pwd:", "k="];
 
-/// A SIP message as it went over the wire, without its secrets.
+/// A SIP message as seen on the wire, with secrets redacted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Carried")]
 pub struct TracedMessage {
-    /// When, by the clock of this machine: microseconds since 1970.
+    /// Unix time in microseconds, by this node's clock.
     pub at_us: u64,
     pub protocol: Protocol,
     pub local: SocketAddr,
@@ -63,7 +63,7 @@ pub(crate) struct Ladder {
 }
 
 impl Ladder {
-    /// Keeps messages in at most so many bytes; none if that is 0.
+    /// `size_max` is the memory budget in bytes; 0 disables tracing.
     pub(crate) fn new(size_max: usize) -> Self {
         Self { kept: Mutex::default(), size_max, hasher: RandomState::new() }
     }
@@ -96,9 +96,9 @@ impl Ladder {
         }
     }
 
-    /// Drops every thread with a message of which `is_written` is true.
+    /// Drops the messages that match `predicate`, and all others with the same trace keys.
     pub(crate) fn erase_matching(&self, is_written: impl Fn(&str) -> bool) {
-        // Signalling waits while the messages are locked, and there are many of them.
+        // Match against a snapshot: holding the lock over a full scan would stall signalling.
         let all: Vec<(u64, Bytes)> = {
             let kept = self.kept.lock();
             let entries = kept.entries.iter();
@@ -116,11 +116,11 @@ impl Ladder {
         });
     }
 
-    /// The messages of these threads, oldest first, as many as fit into one answer.
+    /// The messages with these trace keys, oldest first, up to the response size limit.
     pub(crate) fn traced_messages(&self, threads: &[String]) -> Vec<TracedMessage> {
         let wanted = threads.iter().take(limits::LADDER_THREADS_MAX);
         let mut wanted: Vec<u64> = wanted.map(|one| self.hasher.hash_one(thread(one))).collect();
-        // Signalling waits while the messages are looked through.
+        // Sorted for binary search, since the scan holds a lock that stalls signalling.
         wanted.sort_unstable();
         let mut left = limits::LADDER_ANSWER_BYTES;
         let mut found = Vec::new();
@@ -148,13 +148,13 @@ impl Ladder {
     }
 }
 
-/// The thread of a leg that we began: its Call-ID begins with this, whichever node owns it.
+/// The trace key of an outbound leg: the prefix of its Call-ID, whichever node owns it.
 #[must_use]
 pub fn leg_thread(index: u64, n: u32) -> String {
     format!("c{index:x}-{n:x}")
 }
 
-/// The part of a Call-ID that names its leg. Ours end with an epoch and a proof.
+/// The part of a Call-ID that identifies its leg. Ours end with an epoch and a MAC.
 fn thread(call_id: &str) -> &str {
     let is_ours = call_id.starts_with('c') && call_id.bytes().filter(|b| *b == b'-').count() == 3;
     let mut ends = call_id.match_indices('-').map(|(at, _)| at);
@@ -164,7 +164,7 @@ fn thread(call_id: &str) -> &str {
     }
 }
 
-/// Call-ID, To and method of a message of ours: we write the names of headers in full.
+/// Extracts Call-ID, To and method from a message we built, which never uses compact header names.
 pub(crate) fn scan_headers(bytes: &[u8]) -> Option<(&str, &str, &str)> {
     let (mut call_id, mut to, mut method) = (None, None, None);
     let mut start = 0;
@@ -186,7 +186,7 @@ pub(crate) fn scan_headers(bytes: &[u8]) -> Option<(&str, &str, &str)> {
     Some((call_id?, to.unwrap_or(""), method?))
 }
 
-/// The text of a message without passwords, keys and digits that were pressed.
+/// Redacts credentials, keys and DTMF digits from a message.
 pub(crate) fn redact_secrets(text: &str) -> String {
     // Empty lines may come before a message (RFC 3261 §7.5).
     let text = text.trim_ascii_start();
@@ -196,7 +196,7 @@ pub(crate) fn redact_secrets(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut hides = false;
     for line in head.split("\r\n") {
-        // A line that begins with a blank belongs to the header before it.
+        // A line that starts with whitespace continues the previous header.
         if line.starts_with([' ', '\t']) && hides {
             continue;
         }
@@ -207,11 +207,11 @@ pub(crate) fn redact_secrets(text: &str) -> String {
     }
     out.push_str("\r\n");
     if head.starts_with("INFO ") && !body.is_empty() {
-        // Callers type PINs.
+        // DTMF digits may be a PIN.
         out.push('…');
         return out;
     }
-    // Some phones end the lines of an SDP with LF alone.
+    // Some phones end SDP lines with a bare LF.
     for line in body.split_inclusive('\n') {
         match KEYS.iter().find(|key| line.trim_start().starts_with(**key)) {
             Some(key) => out.push_str(&format!("{key}…\r\n")),

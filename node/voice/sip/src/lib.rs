@@ -1,9 +1,8 @@
-//! SIP signalling of the exchange: messages, transports, transactions, dialogs and legs.
+//! The SIP stack: messages, transports, transactions, dialogs and legs.
 //!
-//! The daemon starts an [`endpoint::Endpoint`], binds service addresses to it, and receives
-//! requests through a handler. Each SIP dialog with one phone or trunk is a [`leg::Leg`], which
-//! the daemon drives with commands and which reports events. Nothing here knows calls, queues or
-//! people, and nothing here touches media.
+//! The daemon starts an [`endpoint::Endpoint`], binds service addresses to it, and receives requests through a handler.
+//! Each SIP dialog with a phone or trunk is a [`leg::Leg`], which the daemon drives with commands and which reports
+//! events. This crate has no notion of calls, queues or users, and does not touch media.
 pub mod credentials;
 pub mod dialog;
 pub mod digest;

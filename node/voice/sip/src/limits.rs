@@ -1,182 +1,165 @@
-//! Every limit of the signalling library, with what happens when it is reached.
+//! All limits of the SIP stack, and what happens when each is reached.
 //!
-//! Nothing from the network may grow a table, queue or message past one of these.
+//! Network input must never grow a table, queue or message beyond them.
 
 use std::time::Duration;
 
 /// Largest message accepted, start line to end of body. A larger datagram cannot exist; a
 /// larger stream frame closes its connection.
 pub const MESSAGE_BYTES_MAX: usize = 65_535;
-/// Most header fields of one message; more is answered 400.
+/// Maximum header fields per message; exceeding it gets a 400.
 pub const HEADERS_MAX: usize = 128;
-/// Longest single header value; more is answered 400.
+/// Maximum length of a header value; exceeding it gets a 400.
 pub const HEADER_BYTES_MAX: usize = 8_192;
-/// Longest Call-ID; a longer one is answered 400. The call's record keeps it.
+/// Maximum Call-ID length; exceeding it gets a 400. It is stored in the call record.
 pub const CALL_ID_BYTES_MAX: usize = 256;
-/// Longest Request-URI; a longer one is answered 414. Also the longest URI with parameters in
-/// From, To, Contact, Route and Record-Route; a longer one is answered 400. Dialogs,
-/// registrations and records keep these texts. Phones and proxies write less than 300 bytes.
+/// Maximum Request-URI length (414 if exceeded), and maximum length of a URI with its parameters in From, To, Contact,
+/// Route and Record-Route (400). These are stored in dialogs, registrations and records. Phones and proxies stay under
+/// 300 bytes.
 pub const URI_BYTES_MAX: usize = 1_024;
-/// Longest display name kept; the rest is cut off.
+/// Display names are truncated to this length.
 pub const DISPLAY_BYTES_MAX: usize = 128;
-/// Longest Record-Route or Route of one message, all entries together; more is answered 400.
+/// Maximum total length of a message's Record-Route or Route entries; exceeding it gets a 400.
 pub const ROUTE_BYTES_MAX: usize = 4_096;
-/// Longest SDP; a longer one is refused with 488. The text is kept with each change of a session.
-/// Phones write less than 2,000 bytes, a browser with video about as many as this.
+/// Maximum SDP size; exceeding it gets a 488. The SDP is stored on every session change. Phones stay under 2,000 bytes;
+/// a browser with video comes close to this limit.
 pub const SDP_BYTES_MAX: usize = 8_192;
-/// Most Via entries accepted; more is answered 400. A loop would have ended earlier by
-/// Max-Forwards.
+/// Maximum Via entries; exceeding it gets a 400. Max-Forwards would have ended a loop earlier.
 pub const VIAS_MAX: usize = 70;
-/// Most Route or Record-Route entries kept in a dialog; more is answered 400.
+/// Maximum Route or Record-Route entries per dialog; exceeding it gets a 400.
 pub const ROUTES_MAX: usize = 20;
-/// Most Contact entries of one REGISTER; more is answered 400.
+/// Maximum Contact entries per REGISTER; exceeding it gets a 400.
 pub const CONTACTS_MAX: usize = 32;
-/// Most Path entries of one REGISTER; more is answered 400.
+/// Maximum Path entries per REGISTER; exceeding it gets a 400.
 pub const PATHS_MAX: usize = 8;
-/// Longest Path entry; a longer one is answered 400. It is kept with the registration.
+/// Maximum length of a Path entry; exceeding it gets a 400. It is stored with the registration.
 pub const PATH_BYTES_MAX: usize = 512;
-/// Most media descriptions of one SDP; more is refused with 488.
+/// Maximum media descriptions per SDP; exceeding it gets a 488.
 pub const SDP_MEDIA_MAX: usize = 16;
-/// Most lines of one SDP; more is refused with 488.
+/// Maximum lines per SDP; exceeding it gets a 488.
 pub const SDP_LINES_MAX: usize = 512;
-/// Longest datagram of fax, in bytes, that a far end may ask for; a higher number is lowered to this. The
-/// network carries such a datagram in one piece.
+/// Cap on the fax datagram size that a far end may request, in bytes, to avoid IP fragmentation.
 pub const FAX_DATAGRAM_MAX: u32 = 1_400;
-/// Live transactions of one endpoint. Beyond it new requests get a stateless 503.
+/// Maximum transactions per endpoint. Beyond it, new requests get a stateless 503.
 pub const TRANSACTIONS_MAX: usize = 262_144;
-/// Once so many are live, a source that is not trusted has [`TRANSACTIONS_PER_SOURCE_MAX`] at most.
-/// Its further requests get a stateless 503, and others can go on.
+/// Above this many transactions, each untrusted source is limited to [`TRANSACTIONS_PER_SOURCE_MAX`]. Its excess
+/// requests get a stateless 503, so that it cannot starve others.
 pub const TRANSACTIONS_SHARED: usize = TRANSACTIONS_MAX / 2;
-/// See [`TRANSACTIONS_SHARED`]. A request over UDP is remembered for 32 s, so this is a thousand
-/// requests a second.
+/// See [`TRANSACTIONS_SHARED`]. A UDP transaction lasts 32 s, so this is a thousand requests per second.
 pub const TRANSACTIONS_PER_SOURCE_MAX: usize = TRANSACTIONS_MAX / 8;
-/// Counters of the transactions of sources. Sources with the same hash share one.
+/// Number of per-source transaction counters. Sources with the same hash share one.
 pub const SOURCE_COUNTERS: usize = 4_096;
-/// Live legs of one endpoint. Beyond it new calls are refused with 503.
+/// Maximum legs per endpoint. Beyond it, new calls are rejected with 503.
 pub const LEGS_MAX: usize = 65_536;
 /// Shards of the transaction and leg tables; a power of two.
 pub const SHARDS: usize = 16;
-/// Connections of one endpoint, whatever they carry, if the system has descriptors for them. Beyond it the oldest
-/// unneeded connection is closed; if all are needed, the newest is.
+/// Maximum connections per endpoint across all transports, file descriptors permitting. Beyond it, the oldest unused
+/// connection is closed, or the newest if all are in use.
 pub const CONNECTIONS_MAX: usize = 16_384;
-/// Connections from one source, unless it is trusted. Beyond it the same rule applies among
-/// the connections of that source.
+/// Maximum connections per untrusted source, with the same eviction rule applied within that source.
 pub const CONNECTIONS_PER_SOURCE_MAX: usize = 256;
-/// How long a connection may stay open while no phone is registered over it and no call uses it.
+/// How long a connection may stay open without a registration or call using it.
 pub const CONNECTION_UNNEEDED_MAX: Duration = Duration::from_secs(45);
-/// How often such connections are looked for.
+/// Interval between sweeps for unused connections.
 pub const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
-/// How long a flow is kept after a call was last seen to use it.
+/// How long a flow is retained after its last use by a call.
 pub const CALL_FLOW_KEPT: Duration = Duration::from_secs(30);
-/// Flows of phones that have an allowance of their own. When the table is full, flows whose
-/// registration or call is over are forgotten; if there are none, further flows share the
-/// allowance of their source.
+/// Maximum flows with their own rate limit. When the table is full, flows whose registration or call has ended are
+/// evicted; if there are none, new flows share their source's rate limit.
 pub const KNOWN_FLOWS_MAX: usize = 131_072;
-/// Messages waiting to be written to one connection; the next one is dropped and counted.
+/// Write queue length per connection; excess messages are dropped and counted.
 pub const WRITE_QUEUE_MAX: usize = 256;
-/// Phones that support it are asked to check their connection this often, s (RFC 5626 §4.4.1). They connect anew when
-/// it is lost, so callers reach them after some seconds, and not only when they have registered next.
+/// Keepalive interval requested from phones that support it, in seconds (RFC 5626 §4.4.1). They reconnect when the
+/// connection fails, and so are reachable within seconds rather than after their next registration.
 pub const FLOW_TIMER_S: u32 = 10;
-/// Silence after which a connection is closed.
+/// Idle timeout of a connection.
 pub const CONNECTION_IDLE_MAX: Duration = Duration::from_secs(3_600);
 /// A connection must complete its first message, or any message once begun, within this time.
 pub const FRAME_TIME_MAX: Duration = Duration::from_secs(32);
-/// Time allowed for an outgoing connection, with TLS if it has that.
+/// Connect timeout, including any TLS handshake.
 pub const CONNECT_TIME_MAX: Duration = Duration::from_secs(4);
-/// A connection that we have made is closed when the far end has not taken what we sent within this time. The next
-/// message makes another one. Otherwise a far end that has started anew is reached only when the system repeats what
-/// was not taken, which may be two minutes later.
+/// An outbound connection is closed if sent data stays unacknowledged for this long; the next message reconnects.
+/// Otherwise a restarted peer is only reached at the next TCP retransmission, up to two minutes later.
 pub const UNTAKEN_MAX: Duration = Duration::from_secs(10);
-/// Time in which a peer that has connected must have agreed on TLS, and again on WebSocket. A slow phone
-/// takes a second.
+/// Timeout for an inbound TLS handshake, and again for the WebSocket upgrade. A slow phone takes a second.
 pub const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(8);
-/// Handshakes of TLS that are worked on before other tasks get a turn. Further ones wait, for
-/// [`HANDSHAKE_TIME_MAX`] at most.
+/// TLS handshakes processed before yielding to other tasks. The rest wait, for at most [`HANDSHAKE_TIME_MAX`].
 pub const HANDSHAKES_AT_ONCE: usize = 4;
-/// Silence towards a browser after which it is sent a ping. Proxies on the way close connections that have
-/// been silent for a minute.
+/// Idle time after which a browser is pinged. Intermediate proxies close connections after a minute of inactivity.
 pub const BROWSER_PING: Duration = Duration::from_secs(25);
-/// Source addresses remembered by the rate limiter. When full, idle ones are forgotten; if none
-/// is idle, unknown sources share one bucket.
+/// Maximum sources tracked by the rate limiter. When full, idle ones are evicted; if none is idle, new sources share
+/// one bucket.
 pub const RATE_SOURCES_MAX: usize = 65_536;
-/// Datagrams read from one socket before other tasks get a turn.
+/// Datagrams read from one socket before yielding to other tasks.
 pub const RECEIVE_BATCH_MAX: usize = 64;
-/// A socket is flooded when so many datagrams were read from it and it was never empty. The burst after a
-/// pause of the node is shorter, and refuses nobody.
+/// A socket counts as flooded after this many reads without draining. The burst after a node pause is shorter, so it
+/// sheds nothing.
 pub const FLOOD_BEGINS_AFTER: usize = 1_024;
-/// Datagrams read from a flooded socket before other tasks get a turn.
+/// Datagrams read from a flooded socket before yielding to other tasks.
 pub const FLOOD_BATCH_MAX: usize = 2_048;
-/// The INVITEs among them that are handled as usual: so many of known senders, and so many of strangers. Further
-/// ones get 503 if they begin an ordinary call.
+/// INVITEs admitted per flood batch, counted separately for known and unknown sources. The rest get a 503 if they start
+/// an ordinary call.
 pub const FLOOD_INVITES_MAX: usize = 32;
-/// A flood is over when batches of [`RECEIVE_BATCH_MAX`] have been enough for so long.
+/// A flood ends once batches of [`RECEIVE_BATCH_MAX`] have sufficed for this long.
 pub const FLOOD_LASTS: Duration = Duration::from_secs(1);
 /// How long a leg whose 2xx crossed our CANCEL waits for its owner to end it. An owner that plays
 /// an announcement first takes 5 s at most.
 pub const CROSSED_MAX: Duration = Duration::from_secs(6);
-/// How often a re-INVITE refused with 491 or 500 is retried.
+/// Maximum retries of a re-INVITE rejected with 491 or 500.
 pub const GLARE_RETRIES_MAX: u32 = 4;
-/// How long an answer waits for its ACK when the source of the INVITE may be forged. By then the
-/// answer has been sent four times, possibly to a victim.
+/// ACK timeout when the INVITE's source may be spoofed. By then the 200 has been sent four times, possibly to a victim.
 pub const ACK_HURRIED: Duration = Duration::from_secs(5);
-/// How long the 200 to a BYE may wait for the commit of the leg's end. Elections are over sooner, and
-/// phones repeat their BYE for much longer. After an outage that lasts as long, the far ends of calls are
-/// asked whether they are still there.
+/// How long the 200 to a BYE may wait for the end of the leg to be committed. Elections finish sooner, and phones
+/// retransmit their BYE for much longer. After an outage this long, the far ends of calls are probed for liveness.
 pub const BYE_HELD: Duration = Duration::from_secs(5);
-/// How often an INVITE refused with 422 is retried with a longer session interval.
+/// Maximum retries, with a longer session interval, of an INVITE rejected with 422.
 pub const SESSION_RETRIES_MAX: u32 = 4;
 /// Longest Expires of an INVITE that is enforced. Its timer stays queued even after the call.
 pub const INVITE_EXPIRES_MAX_S: u32 = 3_600;
 /// Redirect targets tried for one INVITE; a further redirect ends the leg.
 pub const REDIRECTS_MAX: usize = 4;
-/// Forks of one INVITE, that is, phones that ring behind one proxy. Reliable responses of further
-/// ones are not acknowledged, and their 2xx answers are neither acknowledged nor ended.
+/// Maximum forks per INVITE (phones ringing behind a proxy). Beyond it, reliable responses are not acknowledged, and
+/// 2xx responses get neither ACK nor BYE.
 pub const FORKS_MAX: usize = 16;
 /// Shortest session interval accepted (RFC 4028 §4).
 pub const SESSION_INTERVAL_MIN_S: u32 = 90;
-/// Longest session interval. If a peer asks for a longer one, it is shortened. If its 422 names a
-/// longer one, the 422 counts as an ordinary refusal.
+/// Maximum session interval. Longer requests are clamped; a 422 that demands more is treated as an ordinary rejection.
 pub const SESSION_INTERVAL_MAX_S: u32 = 86_400;
 /// Age after which a digest nonce is stale.
 pub const NONCE_AGE_MAX: Duration = Duration::from_secs(300);
-/// Nonces remembered to detect replays, each for [`NONCE_AGE_MAX`] at most. Beyond it the oldest
-/// are forgotten first.
+/// Maximum nonces tracked for replay detection, each for up to [`NONCE_AGE_MAX`]. The oldest are evicted first.
 pub const NONCES_MAX: usize = 65_536;
-/// Requests of one leg that are not answered yet (INFO, OPTIONS); the next one is refused.
+/// Maximum outstanding requests per leg (INFO, OPTIONS); the next one is refused.
 pub const LEG_REQUESTS_MAX: usize = 32;
-/// Requests and provisional responses, other than BYE and ACK, that one leg accepts from its peer
-/// in one burst. The next request is answered 503, the next provisional response is dropped; both
-/// are counted.
+/// Burst limit per leg for the peer's provisional responses and requests other than BYE and ACK. Excess requests get a
+/// 503 and excess responses are dropped; both are counted.
 pub const LEG_BURST_MAX: u32 = 64;
-/// How many more of them it accepts each second. Digits dialled by INFO come at ten a second at
-/// most.
+/// Sustained rate per second for [`LEG_BURST_MAX`]. DTMF via INFO arrives at ten digits per second at most.
 pub const LEG_RATE_MAX: u32 = 20;
-/// When a TCP stream cannot be framed any more, its connection stays open for this long, so that
-/// earlier messages can still be answered.
+/// How long a TCP connection stays open after a framing error, so that earlier messages can still be answered.
 pub const BROKEN_LINGER: Duration = Duration::from_millis(250);
-/// Time allowed to write what is queued on a TCP connection that is being closed.
+/// Time allowed to flush the write queue of a closing TCP connection.
 pub const FLUSH_TIME_MAX: Duration = Duration::from_secs(1);
-/// Challenges in a row that one request of ours answers. Two are usual, one of a proxy and one of
-/// the server. A server whose nonces are always stale would otherwise be answered for ever.
+/// Maximum consecutive challenges answered per request. Two are normal, from a proxy and the server. Bounds the loop
+/// with a server whose nonces are always stale.
 pub const CHALLENGES_MAX: u32 = 4;
-/// A registration that fails is tried again after this time at first, and after twice as long each
-/// further time (RFC 5626 §4.5) …
+/// Initial backoff after a failed registration; doubles on each failure (RFC 5626 §4.5).
 pub const REGISTER_AGAIN_MIN: Duration = Duration::from_secs(10);
-/// … up to this time. A carrier that is back has our registration by then.
+/// Maximum registration backoff, which bounds the time to re-register with a recovered carrier.
 pub const REGISTER_AGAIN_MAX: Duration = Duration::from_secs(300);
-/// A registration whose connection lasted this long is repeated at once when it closes; otherwise with backoff.
+/// If a registration's connection closes after lasting this long, it re-registers immediately; otherwise with backoff.
 pub const REGISTER_FLOW_STABLE: Duration = Duration::from_secs(30);
-/// Idle time after which TCP keepalives probe a connection that we made.
+/// Idle time before TCP keepalive probes on an outbound connection.
 pub const TCP_KEEPALIVE: Duration = Duration::from_secs(30);
-/// Longest lifetime of a registration that a registrar may demand of us (Min-Expires).
+/// Highest Min-Expires that we accept from a registrar.
 pub const REGISTER_LIFETIME_MAX_S: u32 = 86_400;
-/// Messages that wait for the lease of this node to be extended; further ones are dropped.
+/// Maximum messages held for a lease renewal; the rest are dropped.
 pub const HELD_MAX: usize = 4_096;
-/// Memory for the messages of the last calls: some 50,000 of them. The oldest make room.
+/// Memory budget for SIP traces, roughly 50,000 messages. The oldest are evicted.
 pub const LADDER_BYTES: usize = 64 << 20;
-/// Legs of which the messages are asked for at once; further ones are left out.
+/// Maximum legs per trace query; the rest are omitted.
 pub const LADDER_THREADS_MAX: usize = 256;
-/// Bytes of messages in one answer; later messages are left out.
+/// Maximum size of a trace query result; later messages are omitted.
 pub const LADDER_ANSWER_BYTES: usize = 4 << 20;
 /// Messages waiting for the HEP collector; further copies are dropped and counted.
 pub const HEP_QUEUE_MAX: usize = 2_048;

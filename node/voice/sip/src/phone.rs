@@ -1,7 +1,7 @@
-//! A small user agent on top of the endpoint: registers, makes and receives calls. It serves demo
-//! traffic and tests, and does signalling only; RTP is left to its owner.
+//! A minimal user agent on top of the endpoint: registers, places and receives calls. Used for demo traffic and tests;
+//! signalling only, RTP is left to its owner.
 //!
-//! One phone is one endpoint on one address. The exchange itself uses nothing from here.
+//! Each phone is one endpoint on one address. The PBX itself does not use this module.
 
 use crate::credentials::Credentials;
 use crate::endpoint::{Endpoint, EndpointConfig, Handler, IncomingInvite, IncomingRequest, RequestError, StartError};
@@ -14,16 +14,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use tokio::sync::mpsc;
 
-/// Incoming calls a phone queues; one more is refused as busy.
+/// Maximum queued incoming calls; the rest are rejected as busy.
 const CALLS_WAITING_MAX: usize = 16;
 
 #[derive(Debug, Clone)]
 pub struct PhoneConfig {
-    /// Our address; UDP on this port (0 takes any), TCP on any.
+    /// Local address. TCP uses an ephemeral port.
     pub ip: IpAddr,
-    /// Our UDP port.
+    /// Local UDP port; 0 picks an ephemeral one.
     pub port: u16,
-    /// Protocol for reaching the exchange.
+    /// Transport to the PBX.
     pub protocol: Protocol,
     pub server: SocketAddr,
     /// Domain in our address of record.
@@ -40,7 +40,7 @@ pub enum PhoneError {
     Bind(#[from] BindError),
     #[error(transparent)]
     Start(#[from] StartError),
-    /// No response came.
+    /// The request got no response.
     #[error(transparent)]
     Request(#[from] RequestError),
     #[error("rejected with {status} {reason}")]
@@ -98,15 +98,15 @@ impl Phone {
         Ok((phone, receiver))
     }
 
-    /// The same phone for another user, who reaches the exchange at `server`. The far end of a trunk is one address
-    /// with many callers.
+    /// A clone of this phone for another user and PBX address. Simulates the far end of a trunk: one address with many
+    /// callers.
     #[must_use]
     pub fn for_user(&self, user: &str, server: SocketAddr) -> Self {
         let config = PhoneConfig { user: user.to_owned(), server, ..(*self.config).clone() };
         Self { config: Arc::new(config), flow: Flow::new(self.flow.protocol, self.flow.local, server), ..self.clone() }
     }
 
-    /// The path to the exchange, with our own address.
+    /// The flow to the PBX.
     #[must_use]
     pub fn flow(&self) -> Flow {
         self.flow
@@ -159,7 +159,7 @@ impl Phone {
         Credentials { user: self.config.user.clone(), password: self.config.password.clone(), realms: Vec::new() }
     }
 
-    /// Calls a number through the exchange; the leg answers a challenge by itself.
+    /// Calls a number through the PBX; the leg answers challenges automatically.
     pub fn call(&self, number: &str, sdp: Option<String>, sink: LegSink) -> Result<Leg, PhoneError> {
         let callee = Uri::sip(Some(number), &self.config.domain, None);
         let spec = InviteSpec {
@@ -180,7 +180,7 @@ impl Phone {
         Ok(self.endpoint.invite(spec, sink)?)
     }
 
-    /// Makes an incoming call a leg; nothing is answered yet.
+    /// Creates a leg for an incoming call, without responding yet.
     pub fn accept(&self, invite: IncomingInvite, sink: LegSink) -> Result<Leg, PhoneError> {
         Ok(invite.accept(self.next_token(), sink)?)
     }

@@ -1,13 +1,12 @@
-//! Keeps an address of ours registered at a carrier (RFC 3261 §10.2).
+//! Outbound registration with a carrier (RFC 3261 §10.2).
 //!
-//! A machine without sockets: [`Registrant::due`] says when it has something to do,
-//! [`Registrant::next_request`] gives the REGISTER to send, and [`Registrant::on_response`] takes in the
-//! response, or that there was none. It answers challenges, asks for longer when the registrar
-//! wants that, refreshes in the middle of the lifetime, and tries again after growing pauses.
+//! A sans-I/O state machine: [`Registrant::due`] returns the next deadline, [`Registrant::next_request`] the REGISTER
+//! to send, and [`Registrant::on_response`] takes the response or error. It answers challenges, honours Min-Expires,
+//! refreshes at half the lifetime, and retries with exponential backoff.
 //!
-//! The registrar keeps one contact of ours. If it lists others with the same user part, they are
-//! left from an earlier address and are removed. The numbers of the requests come from outside,
-//! because they must rise even when another node goes on with the registration.
+//! We keep one contact at the registrar. Other listed contacts with the same user part are left over from an earlier
+//! address and are removed. The caller supplies the CSeq numbers, because they must keep increasing when the
+//! registration moves to another node.
 
 use strowger_types::backoff::Backoff;
 
@@ -17,18 +16,17 @@ use crate::message::{HeaderName, Method, NameAddr, Request, Response, Uri, new_r
 use crate::transaction::renumber;
 use std::time::{Duration, Instant};
 
-/// Bytes of the registrar's reason phrase that are kept.
+/// The registrar's reason phrase is truncated to this length.
 const REASON_BYTES: usize = 64;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Account {
     /// The registrar; the Request-URI of each REGISTER.
     pub registrar: Uri,
-    /// The user part of the address-of-record. The credentials may have another name.
+    /// The user part of the address-of-record, which may differ from the authentication user.
     pub user: String,
-    /// Answers the registrar's challenges.
     pub credentials: Credentials,
-    /// True when the realm of the registrar's first challenge may be answered as well.
+    /// Also accept the realm of the registrar's first challenge.
     pub learns_realm: bool,
     /// The address to be registered.
     pub contact: Uri,
@@ -41,11 +39,11 @@ pub struct RegistrationState {
     pub is_registered: bool,
     /// The last attempt failed.
     pub is_failing: bool,
-    /// The last answer in words; empty before the first one.
+    /// The last response or error as text; empty before the first.
     pub answer: String,
     /// The realm of the registrar's first challenge, when it was learnt here.
     pub realm: Option<String>,
-    /// The proxies that our calls must pass (RFC 3608).
+    /// The Service-Route for our calls (RFC 3608).
     pub route: Vec<String>,
 }
 
@@ -54,11 +52,11 @@ pub struct RegistrationState {
 enum Step {
     /// Register or refresh our contact.
     Register,
-    /// Remove contacts of ours that are no longer valid; the refresh follows then.
+    /// Remove our stale contacts, then refresh at the given time.
     Tidy(Vec<Uri>, Instant),
-    /// Remove our contact for good.
+    /// Remove our contact.
     Leave,
-    /// Our contact is removed, or nothing more can be done about it.
+    /// Unregistered, or the attempt to unregister failed.
     Gone,
 }
 
@@ -67,27 +65,27 @@ pub struct Registrant {
     account: Account,
     state: RegistrationState,
     step: Step,
-    /// When the next REGISTER goes out.
+    /// When the next REGISTER is due.
     next: Instant,
-    /// The last REGISTER, while its response is awaited.
+    /// The REGISTER awaiting a response.
     sent: Option<Request>,
-    /// The last REGISTER with our answer to its challenge.
+    /// The last REGISTER with credentials added, to be resent after a challenge.
     again: Option<Request>,
-    /// When the registrar forgets our contact.
+    /// When our binding expires.
     until: Option<Instant>,
-    /// Lifetime asked for; the registrar may have asked for a longer one than the account.
+    /// The requested expiry; Min-Expires may have raised it above the account's.
     expires_s: u32,
     challenges: u32,
     failures: u32,
-    /// The connection of the last registration has closed, so the binding may be void.
+    /// The last registration's connection has closed, so the binding may no longer be valid.
     is_flow_lost: bool,
     /// When the last flow recovery was due, and how many came in quick succession before it.
     recovery: Option<(Instant, u32)>,
 }
 
 impl Registrant {
-    /// Begins to register at once. `known_until` says how long the registrar keeps our contact from
-    /// the node that registered before this one.
+    /// Starts registering immediately. `expires_at` is the expiry of the binding that the previous node registered, if
+    /// any.
     #[must_use]
     pub fn new(account: Account, known_until: Option<Instant>, now: Instant) -> Self {
         Self {
@@ -117,6 +115,7 @@ impl Registrant {
         if self.step == Step::Gone {
             return None;
         }
+        // The binding may expire during a backoff, and the state must show that on time.
         Some(self.until.map_or(self.next, |until| until.min(self.next)))
     }
 
@@ -144,8 +143,8 @@ impl Registrant {
         self.again = None;
     }
 
-    /// The registrar reaches us at this address from now on. The next REGISTER names it, and the one
-    /// before is removed like those of earlier nodes. Nothing changes while the registration ends.
+    /// Changes our contact. The next REGISTER uses it, and the old one is then removed as stale. No-op while
+    /// unregistering.
     pub fn set_contact(&mut self, contact: Uri) {
         let stays = matches!(self.step, Step::Register | Step::Tidy(..));
         if stays && self.account.contact != contact {
@@ -154,8 +153,8 @@ impl Registrant {
         }
     }
 
-    /// The REGISTER that is due, with this number; `None` when it is not due yet. One request is
-    /// under way at a time: [`Registrant::on_response`] must follow.
+    /// The next REGISTER, with this CSeq; `None` if it is not due yet. Only one request is in flight at a time:
+    /// [`Registrant::on_response`] must follow.
     pub fn next_request(&mut self, now: Instant, number: u32) -> Option<Request> {
         if self.until.is_some_and(|until| until <= now) {
             self.until = None;
@@ -171,15 +170,15 @@ impl Registrant {
         Some(request)
     }
 
-    /// The last request got no response, and the registrar has an address that was not tried: the
-    /// next request is due at once. Replaces [`Registrant::on_response`].
+    /// Call instead of [`Registrant::on_response`] when the last request timed out and the registrar has an untried
+    /// address. The next request is due immediately.
     pub fn fail_over(&mut self) {
         self.sent = None;
         self.challenges = 0;
     }
 
-    /// Takes in the final response to the last request, or in words why there is none. `chance`, from
-    /// 0 to 1, spreads the pauses of many exchanges.
+    /// Handles the final response to the last request, or the reason why there is none. `jitter`, from 0 to 1, spreads
+    /// out the retries of different PBXs.
     pub fn on_response(&mut self, now: Instant, chance: f64, response: Result<&Response, &str>) {
         let Some(request) = self.sent.take() else {
             return;
@@ -189,6 +188,7 @@ impl Registrant {
             Err(why) => return self.failed(now, chance, why.to_owned(), None),
         };
         match response.status {
+            // The registrar holds no binding, so this is a failure despite the 2xx.
             200..=299 if self.step == Step::Register && self.granted_s(response) == 0 => {
                 self.until = None;
                 self.state.is_registered = false;
@@ -207,8 +207,8 @@ impl Registrant {
         }
     }
 
-    /// The registrar has refused us by name: the next pause is longer, because carriers lock
-    /// accounts after a few wrong passwords.
+    /// Lengthens the backoff after an authentication failure, because carriers lock accounts after a few wrong
+    /// passwords.
     fn may_be_locked(&mut self) {
         self.failures = self.failures.max(2);
     }
@@ -246,7 +246,7 @@ impl Registrant {
         let header = response.headers.expires();
         let granted = match named().find(|one| one.uri.socket_address() == ours.socket_address()) {
             Some(own) => expiry(own).or(header),
-            // Among ours, the binding that was just refreshed lasts longest.
+            // Of our bindings, the one just refreshed has the longest expiry.
             None => named()
                 .filter_map(expiry)
                 .max()
@@ -277,11 +277,11 @@ impl Registrant {
         let has_our_name = |one: &&NameAddr| one.uri.user == user;
         let is_here = |one: &&NameAddr| one.uri.socket_address() == address;
         let own = contacts.iter().filter(has_our_name).find(is_here);
-        // A registrar that lists our contact with another address of its own making lists only
-        // that.
+        // If our exact contact is not listed, the registrar has rewritten it, so do not treat that entry as stale.
         let is_listed = own.is_some();
         self.is_flow_lost = false;
         let granted_s = self.granted_s(response);
+        // The floor keeps refreshes at least a second apart.
         let granted = Duration::from_secs(u64::from(granted_s.max(2)));
         let refresh_at = now + granted / 2;
         self.until = Some(now + granted);
@@ -329,10 +329,10 @@ impl Registrant {
         self.failed(now, chance, why, response.headers.retry_after());
     }
 
-    /// Takes over the shortest lifetime that the registrar accepts. False if that is none to ask
-    /// for.
+    /// Adopts the registrar's Min-Expires. Returns false if it is not usable.
     fn asks_for_longer(&mut self, response: &Response) -> bool {
         let least = response.headers.number(&HeaderName::MinExpires);
+        // The retry is immediate, so it must request a longer expiry, or it would loop.
         let longer = (self.expires_s + 1)..=limits::REGISTER_LIFETIME_MAX_S;
         match least.filter(|least| self.step == Step::Register && longer.contains(least)) {
             Some(least) => {
@@ -347,16 +347,18 @@ impl Registrant {
         self.challenges = 0;
         match std::mem::replace(&mut self.step, Step::Register) {
             Step::Register => {}
+            // Our own binding is unaffected, so this does not count as a failed registration.
             Step::Tidy(_, refresh_at) => {
                 self.next = refresh_at;
                 return;
             }
             Step::Leave | Step::Gone => {
-                // The registrar forgets our contact by itself.
+                // The binding will expire on its own.
                 self.step = Step::Gone;
                 return;
             }
         }
+        // An unexpired binding normally outlives a failed refresh, but not the loss of its connection.
         if self.is_flow_lost {
             self.until = None;
             self.state.is_registered = false;
@@ -364,7 +366,7 @@ impl Registrant {
         let backoff = Backoff::new(limits::REGISTER_AGAIN_MIN, limits::REGISTER_AGAIN_MAX);
         let longest = backoff.delay(self.failures);
         self.failures = self.failures.saturating_add(1);
-        // RFC 5626 §4.5: between half of the time and all of it.
+        // RFC 5626 §4.5: wait between half and all of the backoff.
         let wait = longest.mul_f64(0.5 + chance.clamp(0.0, 1.0) / 2.0);
         let asked = Duration::from_secs(u64::from(retry_after.unwrap_or(0)));
         self.next = now + wait.max(asked.min(limits::REGISTER_AGAIN_MAX));
@@ -383,14 +385,14 @@ fn words(response: &Response) -> String {
     }
 }
 
-/// The beginning of a text of the registrar, without characters that could harm a terminal.
+/// Truncates text from the registrar and strips control characters, which could harm a terminal.
 fn cut(text: &str) -> String {
     let end = text.floor_char_boundary(REASON_BYTES);
     let text = text.get(..end).unwrap_or_default();
     text.chars().filter(|one| !one.is_control()).collect()
 }
 
-/// The Service-Route of a response; none if it is longer than what other nodes are told.
+/// The Service-Route of a response; empty if it exceeds the limits for replication to other nodes.
 fn routes(response: &Response) -> Vec<String> {
     let routes = response.headers.list(&HeaderName::ServiceRoute);
     let fits = |route: &&str| route.len() <= limits::PATH_BYTES_MAX;

@@ -1,7 +1,7 @@
-//! Reading REGISTER requests and writing their answers (RFC 3261 §10.3, RFC 5626 §4).
+//! Parses REGISTER requests and builds their responses (RFC 3261 §10.3, RFC 5626 §4).
 //!
-//! Nothing is stored here; the daemon keeps the bindings. The parser has checked the request
-//! before, and everything returned is owned.
+//! Stateless: the daemon stores the bindings. Requests have already been validated by the parser, and all results are
+//! owned.
 
 use crate::limits;
 use crate::message::{HeaderName, NameAddr, Request, Response, Uri};
@@ -19,8 +19,7 @@ pub struct ContactBinding {
     /// `+sip.instance`, without its quotes.
     pub instance: Option<String>,
     pub reg_id: Option<u32>,
-    /// The phone only checks whether this server answers (`cisco-keep-alive`); do not store the
-    /// binding.
+    /// The REGISTER is only a keepalive probe (`cisco-keep-alive`); do not store the binding.
     pub is_check: bool,
 }
 
@@ -36,9 +35,9 @@ pub enum RegisterRequest {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ExpiryBounds {
-    /// Shortest lifetime in seconds; a shorter one is refused with 423.
+    /// Minimum expiry in seconds; a shorter one is rejected with 423.
     pub min_s: u32,
-    /// Longest lifetime; a longer one is shortened.
+    /// Maximum expiry in seconds; a longer one is capped.
     pub max_s: u32,
     pub default_s: u32,
 }
@@ -83,7 +82,7 @@ impl RegisterError {
         }
     }
 
-    /// Adds the header that the answer must have (Min-Expires).
+    /// Adds the header that the response requires (Min-Expires).
     #[must_use]
     pub fn add_headers(self, response: Response) -> Response {
         match self {
@@ -93,7 +92,7 @@ impl RegisterError {
     }
 }
 
-/// Reads the request of a REGISTER, within limits.
+/// Parses a REGISTER, applying the expiry bounds.
 pub fn parse_register(request: &Request, bounds: ExpiryBounds) -> Result<RegisterRequest, RegisterError> {
     let contacts = request.headers.list(&HeaderName::Contact);
     if contacts.is_empty() {
@@ -113,8 +112,7 @@ pub fn parse_register(request: &Request, bounds: ExpiryBounds) -> Result<Registe
         .map(RegisterRequest::Update)
 }
 
-/// The proxies that the REGISTER passed and that want to be on the path to the phone, the nearest
-/// to us first (RFC 3327 §5.3).
+/// The Path of a REGISTER: the proxies on the route to the phone, nearest first (RFC 3327 §5.3).
 pub fn parse_path(request: &Request) -> Result<Vec<String>, RegisterError> {
     let values = request.headers.list(&HeaderName::Path);
     let values = values.into_iter().filter(|value| !value.is_empty());
@@ -125,11 +123,11 @@ pub fn parse_path(request: &Request) -> Result<Vec<String>, RegisterError> {
     if path.len() <= limits::PATHS_MAX && path.iter().all(fits) { Ok(path) } else { Err(RegisterError::Path) }
 }
 
-/// The address for calls to a phone that listens on another port than it sends from: the address
-/// in its Contact. `None` when calls go to the source of the REGISTER, as behind a NAT.
+/// The Contact address of a phone that listens on a different port than it sends from. `None` if calls should go to the
+/// REGISTER's source, as behind NAT.
 ///
-/// A phone that asks for responses at its source port (`rport`) also listens there. If the
-/// Contact names another host than the request came from, the phone is behind a NAT.
+/// A phone that requests `rport` listens on its source port. If the Contact host differs from the source, the phone is
+/// behind NAT.
 #[must_use]
 pub fn listen_address(request: &Request, source: SocketAddr, contact: &Uri) -> Option<SocketAddr> {
     let contact = contact.socket_address()?;
@@ -137,8 +135,8 @@ pub fn listen_address(request: &Request, source: SocketAddr, contact: &Uri) -> O
     (is_there && contact != source && !request.headers.via_ref()?.has_rport()).then_some(contact)
 }
 
-/// True for the REGISTER of a phone that checks its connection when it is asked to (RFC 5626 §6). One that registers
-/// over a second connection is not asked there: it would ring over both.
+/// Whether the registering phone sends keepalives on request (RFC 5626 §6). They are not requested on a second flow:
+/// the phone would ring on both.
 #[must_use]
 pub fn supports_keepalive(request: &Request, wanted: &RegisterRequest) -> bool {
     let RegisterRequest::Update(contacts) = wanted else {
@@ -151,7 +149,7 @@ pub fn supports_keepalive(request: &Request, wanted: &RegisterRequest) -> bool {
     is_direct && headers.has_token(&HeaderName::Supported, "outbound") && contacts.iter().any(is_first)
 }
 
-/// Completes the 200 to such a REGISTER: the phone is to check its connection every [`limits::FLOW_TIMER_S`].
+/// Adds Flow-Timer to the 200, requesting a keepalive every [`limits::FLOW_TIMER_S`].
 #[must_use]
 pub fn with_flow_timer(response: Response) -> Response {
     response
@@ -177,10 +175,10 @@ fn binding(contact: &str, header: Option<u32>, bounds: ExpiryBounds) -> Result<C
     })
 }
 
-/// Most addresses taken from one redirection; further ones are ignored.
+/// Maximum targets taken from one redirect; the rest are ignored.
 const REDIRECTIONS_MAX: usize = 8;
 
-/// The addresses named by a redirection, best first; none for any other response.
+/// The targets of a redirect, in order of preference; empty for any other response.
 #[must_use]
 pub fn redirect_targets(response: &Response) -> Vec<Uri> {
     if !(300..400).contains(&response.status) {
@@ -212,7 +210,7 @@ fn thousandths(text: &str) -> u16 {
     }
 }
 
-/// Completes the 200 to a REGISTER with the bindings in force and their remaining seconds.
+/// Adds the current bindings and their remaining seconds to the 200 for a REGISTER.
 #[must_use]
 pub fn with_bindings<'a>(
     mut response: Response,

@@ -1,6 +1,6 @@
-//! Counters of one endpoint: received, sent, and dropped by cause.
+//! Per-endpoint message counters: received, sent, and dropped by cause.
 //!
-//! Every message that is dropped, received or to be sent, is counted in one of these.
+//! Every dropped message, inbound or outbound, is counted under one of the causes.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -1,35 +1,33 @@
-//! Subscriptions (RFC 6665): reads SUBSCRIBE and writes NOTIFY, for three event packages. `dialog`
-//! reports the calls of a phone (RFC 4235), `presence` whether somebody is there (RFC 3856), and
-//! `message-summary` how many messages there are (RFC 3842).
+//! Subscriptions (RFC 6665): parses SUBSCRIBE and builds NOTIFY for three event packages: `dialog` for BLF (RFC 4235),
+//! `presence` (RFC 3856), and `message-summary` for MWI (RFC 3842).
 //!
-//! Nothing is stored here; the daemon keeps the subscriptions. Each report holds the full state.
+//! Stateless: the daemon stores the subscriptions. Every NOTIFY carries the full state.
 
 use crate::dialog::Dialog;
 use crate::message::{HeaderName, Method, Request, Uri};
 use std::fmt::Write;
 
-/// Bytes of an Event header that is kept; a longer one is refused.
+/// Maximum length of a stored Event header; longer ones are rejected.
 const EVENT_BYTES_MAX: usize = 128;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EventPackage {
-    /// `dialog`: what busy lamps show.
+    /// `dialog`: busy lamp field (BLF).
     Dialog,
-    /// `presence`: for phones and programs that show colleagues in a list.
+    /// `presence`: for buddy lists on phones and softphones.
     Presence,
-    /// `message-summary`: what the lamp for new messages shows.
+    /// `message-summary`: message waiting indication (MWI).
     Messages,
 }
 
 impl EventPackage {
-    /// All packages, as Allow-Events names them.
+    /// The value of our Allow-Events header.
     #[must_use]
     pub fn allow_events() -> &'static str {
         "dialog, presence, message-summary"
     }
 
-    /// The package that an Event header names. `None` if it is unknown, or the header is too long to
-    /// be kept.
+    /// Parses an Event header. `None` if the package is unknown or the header is too long to store.
     #[must_use]
     pub fn from_event(event: &str) -> Option<Self> {
         let name = event.split(';').next()?.trim();
@@ -51,8 +49,7 @@ impl EventPackage {
         }
     }
 
-    /// True if the sender of a SUBSCRIBE takes these documents. Without Accept it takes those of the
-    /// package.
+    /// Whether the subscriber accepts this package's content type. A missing Accept header implies that it does.
     #[must_use]
     pub fn is_accepted(self, request: &Request) -> bool {
         let accepted = request.headers.list(&HeaderName::Accept);
@@ -66,16 +63,16 @@ impl EventPackage {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SubscriptionState {
-    /// It lasts for so many seconds.
+    /// Active for this many more seconds.
     Active(u32),
-    /// It is over, because the phone wanted that or did not renew it.
+    /// Terminated: the phone unsubscribed or did not refresh.
     Ended,
-    /// It is over, because there is nothing to watch any more.
+    /// Terminated: the monitored resource no longer exists.
     Gone,
 }
 
-/// The NOTIFY with this number in the dialog of a subscription. The caller sends it over the dialog's
-/// flow, and the endpoint adds our Contact.
+/// Builds a NOTIFY with this CSeq in a subscription's dialog. The caller sends it over the dialog's flow, and the
+/// endpoint adds our Contact.
 #[must_use]
 pub fn notify(
     dialog: &mut Dialog,
@@ -101,23 +98,22 @@ pub fn notify(
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WatchedDialog {
-    /// Tells it from the others of the document.
+    /// Unique within the document.
     pub id: String,
     pub is_initiator: bool,
-    /// The phone rings; otherwise the call was answered.
+    /// Ringing; otherwise the call has been answered.
     pub is_ringing: bool,
 }
 
-/// Stands for both tags in the document, so that a key can pick up a call that rings: the phone names
-/// them in Replaces, with the id of the dialog for its Call-ID.
+/// Placeholder for both tags in the document, so that a BLF key can pick up a ringing call: the phone puts them in
+/// Replaces, with the dialog's `id` as the Call-ID.
 pub const PICKUP_TAG: &str = "pickup";
 
-/// The document that says which calls the phone at `entity` has (RFC 4235 §4).
+/// The dialog-info document listing the calls of the phone at `entity` (RFC 4235 §4).
 ///
-/// It names neither the other party nor the SIP dialog: both sides are the watched phone. Who knows
-/// the dialog of a ringing phone could send requests in it, and some phones would call the other
-/// party when the key is pressed. A phone without calls gets one that is over, because some phones
-/// do not put their lamp out otherwise.
+/// It reveals neither the other party nor the SIP dialog: both sides are the monitored phone. A watcher that knew a
+/// ringing phone's dialog could send requests in it, and some phones would call the other party when the BLF key is
+/// pressed. An idle phone is reported with one terminated dialog, because some phones do not clear the BLF otherwise.
 #[must_use]
 pub fn dialog_info(entity: &Uri, version: u32, dialogs: &[WatchedDialog]) -> String {
     let entity = entity.to_string();
@@ -168,10 +164,10 @@ pub fn dialog_info(entity: &Uri, version: u32, dialogs: &[WatchedDialog]) -> Str
     xml.0
 }
 
-/// The activity of somebody at a phone, as presence names it (RFC 4480 §3.2).
+/// A user's presence state (RFC 4480 §3.2).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Presence {
-    /// No phone is there.
+    /// No phone is reachable.
     Away,
     Free,
     Rings,
@@ -179,7 +175,7 @@ pub enum Presence {
     Talks,
 }
 
-/// The document that says whether somebody at `entity` can be reached (RFC 3863, RFC 4480).
+/// The PIDF presence document for `entity` (RFC 3863, RFC 4480).
 #[must_use]
 pub fn presence_info(entity: &Uri, presence: Presence) -> String {
     let entity = entity.to_string();
@@ -218,8 +214,7 @@ pub fn presence_info(entity: &Uri, presence: Presence) -> String {
     xml.0
 }
 
-/// The document that says how many messages the mailbox of the phone at `entity` has: new ones, and others
-/// (RFC 3842 §5.2).
+/// The MWI body with the new and old voicemail counts for `entity` (RFC 3842 §5.2).
 #[must_use]
 pub fn message_summary(entity: &Uri, new: usize, old: usize) -> String {
     let waiting = if new > 0 { "yes" } else { "no" };
@@ -229,7 +224,7 @@ pub fn message_summary(entity: &Uri, new: usize, old: usize) -> String {
     )
 }
 
-/// Writes a document. Names are our own; values and texts may be anything.
+/// A minimal XML writer. Names are trusted; attribute values and text are escaped.
 struct Xml(String);
 
 impl Xml {
@@ -261,7 +256,7 @@ impl Xml {
         self.close(name);
     }
 
-    /// Text, or the value of an attribute. XML has no form for some characters; they are left out.
+    /// Escapes text or an attribute value, dropping characters that XML cannot represent.
     fn text(&mut self, text: &str) {
         for c in text.chars() {
             match c {

@@ -1,7 +1,7 @@
-//! One timer queue per endpoint: transactions and legs arm entries, one task fires them.
+//! One timer queue per endpoint: transactions and legs arm entries, and a single task fires them.
 //!
-//! Entries are never removed. When one fires, its transaction or leg decides whether it still
-//! matters. So the queue holds at most what is armed, and the tables limit that.
+//! Entries are never cancelled; when one fires, its transaction or leg decides whether it is still relevant. The queue
+//! is therefore bounded by what has been armed, which the table limits bound in turn.
 
 use crate::token::LegToken;
 use crate::transaction::TransactionKey;
@@ -18,7 +18,7 @@ pub struct Intervals {
     pub t1: Duration,
     /// Longest retransmission interval.
     pub t2: Duration,
-    /// Longest life of a message in the network.
+    /// Maximum time a message remains in the network.
     pub t4: Duration,
 }
 
@@ -29,7 +29,7 @@ impl Default for Intervals {
 }
 
 impl Intervals {
-    /// 64·T1: the longest time that one side waits for the other.
+    /// 64·T1, the transaction timeout.
     #[must_use]
     pub fn transaction_timeout(&self) -> Duration {
         self.t1 * 64
@@ -41,7 +41,7 @@ impl Intervals {
         (interval * 2).min(self.t2)
     }
 
-    /// Converts a time that an RFC gives in seconds: it is shortened in the same ratio as T1.
+    /// Scales a duration specified by an RFC by the ratio of T1 to its default.
     #[must_use]
     pub fn scale(&self, time: Duration) -> Duration {
         time.mul_f64(self.t1.as_secs_f64() / 0.5)
@@ -51,11 +51,11 @@ impl Intervals {
 /// Purpose of a transaction's timer, named as in RFC 3261 §17 and RFC 6026.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum TransactionTimer {
-    /// A, E or G: send again.
+    /// Timer A, E or G.
     Retransmit,
-    /// B, F or H: give up.
+    /// Timer B, F or H.
     GiveUp,
-    /// D, I, J, K, L or M: the transaction is over.
+    /// Timer D, I, J, K, L or M.
     Forget,
 }
 
@@ -65,10 +65,10 @@ pub(crate) enum LegTimer {
     AckOverdue,
     /// Repeat the last provisional response (RFC 3261 §13.3.1.1).
     Provisional,
-    /// Send our reliable provisional response again (RFC 3262 §3).
+    /// Retransmit our reliable provisional response (RFC 3262 §3).
     RepeatReliable,
     PrackOverdue,
-    /// The final response to a cancelled INVITE is overdue.
+    /// No final response to a cancelled INVITE.
     CancelOverdue,
     /// Retry a refused re-INVITE.
     Glare,
@@ -77,13 +77,13 @@ pub(crate) enum LegTimer {
     Expire,
     /// The owner has not ended a leg whose 2xx crossed our CANCEL.
     Crossed,
-    /// Our re-INVITE is not answered, and a BYE waits for the answer.
+    /// Stop waiting for the response to our re-INVITE and send the pending BYE.
     Unanswered,
-    /// The peer's BYE waits for its 200, because the end is not committed yet.
+    /// Send the deferred 200 to the peer's BYE, although the end is not committed yet.
     HeldBye,
-    /// No response has come to our INVITE.
+    /// No response to our INVITE.
     Unheard,
-    /// No answer to our BYE came over the flow it took.
+    /// No response to our BYE on its current flow.
     ByeUnanswered,
     /// The Expires interval of the peer's INVITE has passed (RFC 3261 §13.3.1).
     InviteExpired,
@@ -137,15 +137,15 @@ struct Queue {
     first: Option<Instant>,
 }
 
-/// Timers that fire within this time are fired together, so that a busy endpoint wakes at most
-/// this often.
+/// Timers due within this window fire together, which bounds the wake-up rate of a busy endpoint.
 const GRAIN: Duration = Duration::from_millis(10);
 
-/// A timer may fire late by this part of its time, at most by [`LATE_MAX_MS`]. So long timers share their moments.
+/// Timer slack: a timer may fire late by its duration divided by this, up to [`SLACK_MAX_MS`], so that long timers
+/// coalesce.
 const LATE_PART: u32 = 12;
 const LATE_MAX_MS: u128 = 128;
 
-/// The first moment after `now + after` that timers of about this length share. Moments are counted from `first`.
+/// Rounds `now + after` up to the next tick shared by timers of similar duration. Ticks are counted from `origin`.
 fn shared_moment(first: Instant, now: Instant, after: Duration) -> Instant {
     let late_ms = (after / LATE_PART).as_millis().min(LATE_MAX_MS);
     let Some(power) = late_ms.checked_ilog2() else {
@@ -168,6 +168,7 @@ impl Timers {
         let mut queue = self.queue.lock();
         let at = shared_moment(*queue.first.get_or_insert(now), now, after);
         queue.heap.push(Entry { at, due });
+        // Wake the task only if it would otherwise fire this entry more than `GRANULARITY` late.
         if queue.wakes_at.is_none_or(|wakes_at| at + GRAIN < wakes_at) {
             queue.wakes_at = Some(at);
             drop(queue);
@@ -175,7 +176,7 @@ impl Timers {
         }
     }
 
-    /// Waits until entries are due, and takes all of them.
+    /// Waits until entries expire, and drains them into `out`.
     pub(crate) async fn wait_expired(&self, out: &mut Vec<TimerEvent>) {
         loop {
             let wakes_at = {

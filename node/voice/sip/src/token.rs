@@ -1,9 +1,8 @@
-//! Writes into our tags, Call-IDs and branches which leg a message belongs to.
+//! Encodes leg identity in our tags, Call-IDs and branches.
 //!
-//! A [`LegToken`] names a leg anywhere in the cluster. The text forms carry it in the clear with
-//! a truncated keyed MAC. So any node can route any in-dialog request or response without a
-//! look-up, and outsiders cannot forge one. The MAC also covers the place of the token (tag,
-//! Call-ID or branch). It authenticates routing, not people.
+//! A [`LegToken`] identifies a leg cluster-wide. The encoded forms carry it in the clear with a truncated keyed MAC, so
+//! any node can route any in-dialog request or response without a lookup, and outsiders cannot forge one. The MAC also
+//! covers the token's kind (tag, Call-ID or branch). It authenticates routing, not users.
 
 use hmac::{Hmac, KeyInit, Mac};
 use serde::{Deserialize, Serialize};
@@ -15,8 +14,7 @@ use subtle::ConstantTimeEq;
 pub const BRANCH_COOKIE: &str = "z9hG4bK";
 const MAC_BYTES: usize = 6;
 
-/// One SIP leg of the exchange: log index and sequence number of its creation, and the epoch of
-/// its present owner.
+/// Identifies a SIP leg by the log index and sequence number of its creation, and the epoch of its current owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct LegToken {
     /// Log index at which the leg was created.
@@ -27,7 +25,7 @@ pub struct LegToken {
     pub epoch: u32,
 }
 
-/// Makes and reads the text forms under the cluster's key.
+/// Encodes and verifies tokens with the cluster key.
 #[derive(Clone)]
 pub struct TokenKey {
     mac: Hmac<Sha256>,
@@ -51,7 +49,7 @@ impl TokenKey {
         self.seal("t", token, None)
     }
 
-    /// The Call-ID of a leg that we start.
+    /// The Call-ID of an outbound leg.
     #[must_use]
     pub fn call_id(&self, token: LegToken) -> String {
         self.seal("c", token, None)
@@ -63,8 +61,8 @@ impl TokenKey {
         self.seal(BRANCH_COOKIE, token, Some(unique))
     }
 
-    /// A branch that follows from these texts: every node makes the same one. So a far end takes the
-    /// request of another node for a repetition of the one that it has.
+    /// A branch derived from `parts`, identical on every node, so that a far end treats another node's request as a
+    /// retransmission.
     #[must_use]
     pub fn deterministic_branch(&self, token: LegToken, parts: &[&str]) -> String {
         let hash = <Sha256 as sha2::Digest>::digest(parts.join("\n").as_bytes());
@@ -73,11 +71,11 @@ impl TokenKey {
         self.branch(token, unique)
     }
 
-    /// Our tag in the dialog of a subscription. These texts tell it from others, so that a SUBSCRIBE
-    /// that is repeated gets the same tag, from whichever node.
+    /// Our tag for a subscription dialog, derived from `parts` so that a retransmitted SUBSCRIBE gets the same tag from
+    /// any node.
     #[must_use]
     pub fn subscription_tag(&self, parts: &[&str]) -> String {
-        // No part has a line break: the parser joins lines.
+        // Newline is a safe separator: the parser unfolds lines.
         format!("s{}", hex::encode(self.mac(&parts.join("\n"))))
     }
 

@@ -1,7 +1,6 @@
-//! SIP tracing: sorts each message into an in-memory ladder, and mirrors it to a HEP collector.
+//! SIP tracing: stores each message in an in-memory ladder, and mirrors it to a HEP collector.
 //!
-//! Calls, phones' registrations, trunks' registrations and OPTIONS have separate buffers, so that none displaces
-//! another.
+//! Calls, phone registrations, trunk registrations and OPTIONS have separate buffers, so that none evicts another.
 
 mod hep;
 
@@ -15,22 +14,22 @@ use bytes::Bytes;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// Each buffer outside calls gets this fraction of the memory.
+/// Each non-call buffer gets the memory budget divided by this.
 const SHARE: usize = 32;
 
-/// The thread of the REGISTER transactions of an extension.
+/// The trace key of an extension's REGISTER transactions.
 #[must_use]
 pub fn phone_thread(extension: &str) -> String {
     ["phone ", extension].concat()
 }
 
-/// The thread of our REGISTER transactions for an account at a carrier.
+/// The trace key of our REGISTER transactions for a carrier account.
 #[must_use]
 pub fn account_thread(user: &str) -> String {
     ["account ", user].concat()
 }
 
-/// The thread of the OPTIONS transactions with a host.
+/// The trace key of the OPTIONS transactions with a host.
 #[must_use]
 pub fn options_thread(host: IpAddr) -> String {
     format!("options {host}")

@@ -44,7 +44,7 @@ pub(crate) async fn start(
     let context =
         ActorContext::new(shared.node, mode, shared.state.clone(), shared.commands.clone(), wakes.clone(), effects);
     if !shared.is_local {
-        // The number audit sets it again.
+        // Set again once the number audit has run.
         context.dnc_checked.send_replace(false);
         strowger_supervisor::spawn("options-probes", &context, probe::monitor_extensions);
     }
@@ -53,7 +53,7 @@ pub(crate) async fn start(
     Ok(host)
 }
 
-/// Takes in a message of another node. False if it is not for actors, or from a newer version.
+/// Handles a message from another node. False if it is not for actors, or is from a newer version.
 pub(crate) fn receive(shared: &Shared, body: &[u8]) -> bool {
     let envelope = body.strip_prefix(&[TAG]).and_then(|body| encoding::decode(body).ok());
     shared.actors().zip(envelope).map(|(host, envelope)| host.receive(envelope)).is_some()

@@ -1,8 +1,8 @@
-//! Signalling and media for the call actors, and the events of the legs on their way to them.
+//! Signalling and media for the call actors, and delivery of leg events to them.
 //!
-//! There is one entry for each leg of this node. Events of SIP legs arrive through one channel
-//! at [`run`], which may call methods of the leg. Call actors use [`NodeLegs`], which never
-//! waits. An event for a call whose actor is just being started is stored until the actor runs.
+//! There is one entry per leg on this node. SIP leg events arrive through one channel at [`run`], which may call the
+//! leg's methods. Call actors use [`NodeLegs`], which never blocks. Events for a call whose actor is still starting are
+//! buffered until it runs.
 
 mod audio_status;
 mod caller_probes;
@@ -93,21 +93,21 @@ use crate::signalling::late_notice::{self, LateNotice};
 
 #[derive(Default)]
 pub struct LegTable {
-    /// Entries are large. In a box they stay where they are when the table grows.
+    /// Entries are large, so they are boxed to avoid moving them when the table grows.
     legs: Mutex<HashMap<LegId, Box<LegEntry>>>,
     foresight: prewarm::Prewarm,
     provisional: provisional_recording::ProvisionalRecordings,
     connected: fast_resume::ResumedEpochs,
-    /// Legs whose far end sent a BYE that is not answered yet.
+    /// Legs with a received BYE that has not been answered yet.
     unanswered_byes: Mutex<HashMap<LegId, Leg>>,
-    /// Counts the sounds played on this node. A resumed leg goes on with this count, so that the
-    /// end of an earlier sound is not taken for the end of a new one.
+    /// The node-wide counter for play tokens. A resumed leg continues from it, so that the end of an earlier playback
+    /// is not mistaken for the end of a new one.
     plays: AtomicU64,
-    /// Events dropped because too many of their leg were waiting.
+    /// Events dropped because their leg had too many queued.
     pub reports_dropped: AtomicU64,
-    /// Phones that had no encryption where the site wants it.
+    /// Phones that did not use SRTP although the site prefers it.
     open: optional_srtp::OptionalSrtpPhones,
-    /// When the log last said that a leg has no audio, and of how many it has not said so since.
+    /// Rate-limits the no-audio log message: when it was last logged, and how many were suppressed since.
     without_audio: Mutex<(Option<Instant>, u64)>,
     added: tokio::sync::Notify,
 }
@@ -119,7 +119,6 @@ pub(super) struct LegEntry {
     #[default(IpAddr::from([0; 4]))]
     address: IpAddr,
     incoming: bool,
-    /// When it was made here.
     #[default(Instant::now())]
     began: Instant,
     pub(super) sip: Option<Leg>,
@@ -132,70 +131,67 @@ pub(super) struct LegEntry {
     session: Option<MediaSession>,
     /// The caller has offered wideband, but was answered with G.711 before the other party was known.
     may_upgrade: bool,
-    /// Our SDP answer, made and not sent yet.
+    /// Our SDP answer, built but not sent yet.
     answer: Option<String>,
     early: early_media::EarlyMedia,
     answered: bool,
     /// When the far end of an outgoing leg answered.
     answered_at: Option<Instant>,
-    /// A caller's phone has answered a question while its call rang.
+    /// The caller's phone has responded to an OPTIONS probe while ringing.
     replies: bool,
     playing: Option<(PlayToken, Audio)>,
-    /// Takes DTMF to the voice bot. Dropping it ends the session.
+    /// Sends DTMF to the voice bot. Dropping it ends the session.
     pub(super) bot: Option<tokio::sync::mpsc::Sender<DtmfDigit>>,
-    /// While a recording goes on after the stretch that plays: learns of its end, and of the next token.
+    /// Set while a recording has more ranges to play. Signals the end of the current range, with the next play token.
     goes_on: Option<oneshot::Sender<PlayToken>>,
-    /// The far end hears a mix, even if only of one other.
+    /// The far end receives a mix, even if it has only one other party.
     pub(super) mixed: bool,
     pub(super) sound: LegAudioMonitor,
-    /// Anything has come from the far end: sound, a key, or a report about our sound.
+    /// The far end has sent RTP, DTMF or an RTCP report.
     is_heard_of: bool,
     secured: srtp::LegSrtpState,
-    /// True for music that does not play yet: its file may still have to come to this node.
+    /// Music is not playing yet, because its file may not have reached this node.
     missing: bool,
     ended: bool,
-    /// Why we could not serve the leg. The record says this, not how the leg ended.
+    /// Why we could not serve the leg. Overrides the hangup cause in the CDR.
     refused: Option<Cause>,
-    /// Events stored until the call's actor runs.
+    /// Events buffered until the call's actor runs.
     backlog: Vec<LegEvent>,
     /// When the leg was resumed at an address or port that the far end does not know; `None` once
     /// it does.
     moved_at: Option<Instant>,
-    /// The carrier may hold the SDP offer of a former owner.
+    /// The carrier may hold a previous owner's SDP offer.
     has_stale_offer: bool,
     /// The checkpointed quadrant of our RTP sequence numbers.
     rtp_quadrant: u8,
-    /// The notice that the caller has left, if the far end is to hear one.
+    /// The announcement that the caller has left, if one is to be played.
     pub(super) late_notice: LateNotice,
-    /// The party with whom a phone of the house was told that it is connected.
+    /// The connected party last signalled to an internal phone.
     connected: Option<PresentedParty>,
-    /// For the leg of a caller who has proved nothing: a place among strangers' calls, given back
-    /// with the leg.
+    /// Held by an unauthenticated caller's leg, and released with it.
     place: Option<GuestPermit>,
-    /// For the leg of a fixed device that calls: a place among those without ACK.
+    /// Held by the leg of a call from a static device or trunk until its ACK arrives.
     unconfirmed: Option<UnackedPermit>,
-    /// For a call of an extension: its part of the RTP ports, given back with the leg.
+    /// An extension's share of the RTP ports, released with the leg.
     ports: Option<RtpPortPermit>,
-    /// For a call to a host with further addresses that were not tried: the address it went to.
+    /// The address that the call was sent to, if its host has other untried addresses.
     other_than: Option<SocketAddr>,
-    /// The phone, if our offer to it has two forms.
+    /// The phone's contact, if our offer has both an SRTP and a plain RTP variant.
     insists: Option<optional_srtp::PhoneContact>,
-    /// How the far end sends its keys.
     keys_sent: dtmf::DtmfState,
-    /// Changes that concern the other far end too.
+    /// Renegotiations that involve the other leg too.
     common: fax::FaxNegotiation,
-    /// Changes of the session and transfers that the far end asked for lately.
+    /// Rate-limits the far end's session changes and transfers.
     changes: Bucket,
-    /// When this node took the leg up from another one.
+    /// When this node took the leg over from another.
     resumed_at: Option<Instant>,
-    /// It was resumed before the actor of its call ran.
+    /// Set if the leg was resumed before its call's actor started.
     ahead: Option<fast_resume::FastResumed>,
-    /// The far end may have hung up during an outage or when its node died, and nobody heard it.
+    /// The far end's BYE may have been lost during an outage or node failure.
     doubted: bool,
-    /// When the far end was asked last whether it knows the call, and the Call-IDs under which its
-    /// extension was registered then.
+    /// When the dialog was last probed, and the Call-IDs of the extension's registrations at that time.
     questioned: Option<(Instant, Vec<String>)>,
-    /// The far end has answered an OPTIONS as if it did not know the call.
+    /// The far end responded to an OPTIONS as if it did not know the dialog.
     denies: bool,
     roaming: roaming::Roaming,
     recovery: Option<recovery::Recovery>,
@@ -236,13 +232,14 @@ impl LegTable {
 
     /// Waits until this node has a leg. Periodic checks of legs sleep here.
     pub(crate) async fn wait_non_empty(&self) {
+        // Created before the check, so that a leg inserted in between still wakes this task.
         let added = self.added.notified();
         if self.legs.lock().is_empty() {
             added.await;
         }
     }
 
-    /// Ties the places of a call to the caller's leg.
+    /// Ties a call's permits to the caller's leg.
     pub fn attach_permits(&self, leg: LegId, places: CallPermits) {
         self.with_entry(leg, |entry| {
             (entry.place, entry.unconfirmed) = (places.stranger, places.unconfirmed);
@@ -254,7 +251,7 @@ impl LegTable {
         self.legs.lock().get_mut(&leg).map(|entry| act(entry))
     }
 
-    /// Takes a leg out of the table if `goes` is true for it.
+    /// Removes a leg if `predicate` returns true for it.
     fn remove_if(&self, leg: LegId, goes: impl FnOnce(&mut LegEntry) -> bool) -> Option<Box<LegEntry>> {
         let mut legs = self.legs.lock();
         goes(legs.get_mut(&leg)?).then(|| legs.remove(&leg))?
@@ -264,14 +261,14 @@ impl LegTable {
         self.legs.lock().get(&leg).map(|entry| entry.call)
     }
 
-    /// Legs with events that no actor has taken, and their calls.
+    /// Legs with undelivered events, and their calls.
     fn with_stored_events(&self) -> Vec<(LegId, CallId)> {
         let legs = self.legs.lock();
         let stored = legs.iter().filter(|(_, entry)| !entry.backlog.is_empty());
         stored.map(|(leg, entry)| (*leg, entry.call)).collect()
     }
 
-    /// Legs whose far ends need not send any audio: they have put us on hold, or only listen.
+    /// Legs whose far ends need not send RTP: they have put us on hold, or are receive-only.
     pub(super) fn rtp_exempt_legs(&self) -> Vec<LegId> {
         let legs = self.legs.lock();
         let silent = legs.iter().filter(|(_, entry)| {
@@ -299,7 +296,7 @@ impl LegEntry {
         Self { call, address, incoming, ..Self::default() }
     }
 
-    /// True for an established leg whose far end knows where to send its audio.
+    /// True for an established leg whose far end has our current media address.
     fn is_settled(&self) -> bool {
         self.answered && !self.ended && self.moved_at.is_none()
     }
@@ -307,6 +304,7 @@ impl LegEntry {
     /// Everything another node needs to resume the leg.
     fn checkpoint(&self, vault: &Vault) -> Vec<u8> {
         let encryption = self.srtp_checkpoint();
+        // Unlike the dialog, the INVITE lets the next owner resend a 200 that the caller may not have received.
         if let Some(kept) = &self.kept {
             let answer = self.answer.clone();
             let kept = StoredInvite { answer, ..kept.clone() };
@@ -317,7 +315,7 @@ impl LegEntry {
             return Vec::new();
         };
         if let Some(session) = &self.session {
-            // The session about to be in force: it takes effect when this checkpoint is committed.
+            // Store the staged session, which takes effect when this checkpoint is committed.
             let (ours, theirs) = session.descriptions();
             dialog.local_sdp = ours.or(dialog.local_sdp);
             dialog.remote_sdp = theirs.or(dialog.remote_sdp);
@@ -325,24 +323,24 @@ impl LegEntry {
         Checkpoint::Dialog(Box::new(dialog)).encode(encryption, vault)
     }
 
-    /// True once the far end has described its audio.
+    /// True once offer/answer has completed.
     pub(super) fn is_negotiated(&self) -> bool {
         let session = self.session.as_ref();
         session.is_some_and(|session| session.agreed.is_some())
     }
 
-    /// True if the far end is sent what is played to it.
+    /// True if audio played on this leg is actually sent to the far end.
     fn is_heard(&self) -> bool {
         self.session.as_ref().is_some_and(MediaSession::is_sending)
     }
 
-    /// Notes what the far end has proved by now, and from which host it signals.
+    /// Updates the far end's return routability and signalling host.
     pub(super) fn update_routability(&mut self, contact: ReturnRoutability, engine: &Engine) {
         self.far.contact = contact;
         self.unconfirmed.take_if(|_| contact == ReturnRoutability::Confirmed);
         if let Some(dialog) = self.sip.as_ref().and_then(Leg::dialog) {
-            // A connection that was lost with its node is replaced by the address in the far end's Contact.
-            // Behind a NAT its audio does not come from there.
+            // A connection lost in a failover is replaced by the far end's Contact address, which is not its media
+            // source if it is behind NAT.
             let flow = dialog.flow;
             let is_unconnected = flow.protocol.is_reliable() && flow.connection.is_none();
             if !(is_unconnected && self.resumed_at.is_some()) {
@@ -392,7 +390,7 @@ pub fn on_accepted(shared: &Arc<Shared>, leg: LegId, sip: Leg) {
     });
 }
 
-/// The call's actor runs: pass on the events that were stored for it.
+/// Delivers the buffered events once the call's actor is running.
 pub fn on_actor_started(shared: &Shared, leg: LegId) {
     let mut legs = shared.legs.legs.lock();
     let Some(entry) = legs.get_mut(&leg) else {
@@ -401,7 +399,7 @@ pub fn on_actor_started(shared: &Shared, leg: LegId) {
     pass_on_backlog(shared, leg, entry);
 }
 
-/// Passes stored events on, in their order. Those that the call's actor does not take stay.
+/// Delivers buffered events in order. Those that the call's actor does not accept stay buffered.
 fn pass_on_backlog(shared: &Shared, leg: LegId, entry: &mut LegEntry) {
     let Some(call_registry) = shared.call_registry() else {
         return;
@@ -413,7 +411,7 @@ fn pass_on_backlog(shared: &Shared, leg: LegId, entry: &mut LegEntry) {
     entry.backlog.drain(..taken);
 }
 
-/// The caller hung up before the SIP leg was made: the call must end.
+/// The caller hung up before the SIP leg was created, so the call must end.
 pub fn on_caller_lost(shared: &Arc<Shared>, leg: LegId) {
     report_event(shared, leg, ended(Cause::CANCELLED));
 }
@@ -422,7 +420,7 @@ fn ended(cause: Cause) -> LegEvent {
     LegEvent::Ended { sip_call_id: String::new(), cause, forward: Vec::new(), other_than: None, quality: None }
 }
 
-/// Passes an event to the call's actor, or stores it until the actor runs.
+/// Delivers an event to the call's actor, or buffers it until the actor runs.
 pub(super) fn report_event(shared: &Shared, leg: LegId, event: LegEvent) {
     let mut legs = shared.legs.legs.lock();
     let Some(entry) = legs.get_mut(&leg) else {
@@ -451,16 +449,17 @@ pub(super) fn report_event(shared: &Shared, leg: LegId, event: LegEvent) {
     };
     let tells = matches!(event, LegEvent::Answered(_) | LegEvent::Changed { .. } | LegEvent::Renewed { .. });
     let media = if tells { entry.media_kind_update() } else { None };
-    // Events that are stored already come first.
+    // Buffered events go first.
     entry.backlog.extend(media.map(LegEvent::Media));
     entry.backlog.push(event);
     pass_on_backlog(shared, leg, entry);
 }
 
-/// Reports a new checkpoint with the session that is in force: after the far end has answered
-/// our offer, and after we refused a change that may still be committed.
+/// Reports a new checkpoint with the active session: after the far end has answered our offer, and after we rejected a
+/// change that may still be committed.
 fn renewed(shared: &Shared, leg: LegId) {
     let renewed = shared.legs.with_entry(leg, |entry| {
+        // The stored INVITE has only the initial offer and answer, so the dialog is checkpointed from now on.
         entry.kept = None;
         let session = entry.session.as_ref();
         LegEvent::Renewed {
@@ -474,7 +473,7 @@ fn renewed(shared: &Shared, leg: LegId) {
     }
 }
 
-/// Takes the far end's SDP.
+/// Applies the far end's SDP answer.
 pub(super) fn accept_sdp(shared: &Shared, leg: LegId, sdp: &str) -> Result<(), SessionError> {
     let result = shared
         .legs
@@ -495,7 +494,7 @@ fn answered(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
             Err((Cause::NO_CODEC, why))
         }
     };
-    // The SDP answer of a continued leg may have gone to the former owner; the re-INVITE gets another.
+    // The SDP answer of a continued leg may have gone to the previous owner; the re-INVITE obtains a new one.
     let is_continued = continued_invite::on_answered(shared, leg);
     if !is_continued && let Err((cause, why)) = taken {
         info!(%leg, %why, "unacceptable SDP answer");
@@ -524,7 +523,7 @@ fn end_sip(shared: &Shared, leg: LegId, q850: Option<u16>) {
 
 pub(super) fn log_leg_error(leg: LegId, result: Result<(), strowger_sip::leg::LegError>) {
     if let Err(why) = result {
-        // The leg has changed its state meanwhile; its own event is on its way.
+        // The leg's state has changed in the meantime, and its own event will follow.
         debug!(%leg, %why, "leg rejected a command");
     }
 }
@@ -539,20 +538,21 @@ impl NodeLegs {
         Self { shared }
     }
 
-    /// Closes a leg that was taken out of the table, without any message.
+    /// Closes a leg that was removed from the table, without sending any SIP message.
     fn close(&self, leg: LegId, entry: Option<Box<LegEntry>>) {
         let Some(entry) = entry else { return };
         if entry.session.is_some() {
-            // The engine is stopping and has closed the leg already.
+            // This fails only if the engine is stopping and has already closed the leg.
             let _ = self.shared.engine.close(leg_key(leg));
         }
+        // An ended leg is left to the SIP stack, so that it can finish its last transaction.
         if let Some(sip) = entry.sip.filter(|_| !entry.ended) {
-            // Another node signals for this leg now.
+            // Another node owns this leg's signalling now.
             sip.detach();
         }
     }
 
-    /// Makes the caller's session: our SDP answer, or our offer if the INVITE had none.
+    /// Creates the caller's media session and our SDP answer, or our offer if the INVITE had none.
     fn make_answer(&self, leg: LegId) -> Result<(), SessionError> {
         let engine = &self.shared.engine;
         let Some(terms) = self.media_policy(leg) else {
@@ -642,7 +642,7 @@ impl Legs for NodeLegs {
         connected_party::set_conference_focus(&self.shared, leg);
         let answer = self.shared.legs.with_entry(leg, |entry| {
             entry.answered = true;
-            // After a takeover the caller is answered again, and may have sent an ACK already.
+            // After a failover the caller is answered again, and may already have sent an ACK.
             if entry.far.contact == ReturnRoutability::Early {
                 entry.update_routability(ReturnRoutability::Answered, &self.shared.engine);
                 if let Some(trunk) = entry.unconfirmed.as_ref().and_then(UnackedPermit::trunk) {
@@ -679,8 +679,7 @@ impl Legs for NodeLegs {
         } else {
             self.shared.legs.with_entry(leg, |entry| entry.session.as_mut().map(MediaSession::discard_offer));
             log_leg_error(leg, sip.reject_reinvite(500));
-            // The refused change may still be committed, so report the session that is really in
-            // force.
+            // The rejected change may still be committed, so report the session that is actually active.
             renewed(&self.shared, leg);
         }
         fax::sync_peer(&self.shared, leg);
@@ -691,6 +690,7 @@ impl Legs for NodeLegs {
     }
 
     fn end(&self, leg: LegId, cause: Cause) {
+        // A recovery would absorb the leg's `Ended` event and keep redialling.
         self.shared.legs.with_entry(leg, |entry| entry.recovery = None);
         if cause == Cause::UNHEARD {
             self.shared.strangers.count_rejection(GuestRejection::Unheard);
@@ -783,6 +783,7 @@ impl Legs for NodeLegs {
     fn relinquish(&self, leg: LegId) {
         let waiting = self.shared.legs.unanswered_byes.lock().remove(&leg);
         if let Some(sip) = waiting {
+            // The BYE stays unanswered, so that the phone retransmits it to the new owner.
             sip.detach();
         }
         self.discard(leg);
@@ -791,6 +792,7 @@ impl Legs for NodeLegs {
     fn end_committed(&self, leg: LegId) {
         let waiting = self.shared.legs.unanswered_byes.lock().remove(&leg);
         if let Some(sip) = waiting {
+            // The 200 waits for the commit: if this node fails first, the phone retransmits its BYE to the next owner.
             sip.confirm_end();
         }
     }

@@ -1,6 +1,6 @@
-//! Telephony on this node: it turns SIP and RTP into commands, and carries out the effects of actors.
+//! This node's telephony layer: it turns SIP and RTP events into commands, and executes the side effects of actors.
 //!
-//! Nothing here decides how a call is routed.
+//! It makes no routing decisions.
 
 mod actors;
 pub mod audio;
@@ -72,7 +72,7 @@ pub type NewMachine = fn(SharedState, Box<dyn WakeSink>) -> Box<dyn Machine>;
 
 pub struct TelephonyDeps {
     pub node: NodeId,
-    /// Address of its API and cluster ports, as announced.
+    /// The advertised address of the node's API and cluster ports.
     pub address: IpAddr,
     pub cluster: Cluster,
     pub state: SharedState,
@@ -89,116 +89,113 @@ pub struct TelephonyDeps {
     pub media: EngineConfig,
     /// SIP ports bound on every service address.
     pub ports: SipPorts,
-    /// The certificate shown to carriers that ask for one.
+    /// The client certificate for carriers that require mutual TLS.
     pub shown: tls::TrunkClientCert,
     pub disk: Arc<DiskWatch>,
-    /// Name servers that are asked for the hosts of trunks; those of the machine if none are given.
+    /// Name servers for resolving trunk hosts; the system's if empty.
     pub name_servers: Vec<SocketAddr>,
     /// BGP peers and the address hook.
     pub routing: RoutingConfig,
     /// The node votes, but carries no calls or recordings.
     pub witness: bool,
-    /// Its failure domain.
+    /// The node's failure domain.
     pub zone: Option<String>,
     pub archive: Option<Arc<Archive>>,
 }
 
 pub struct Shared {
     pub node: NodeId,
-    /// Address of its API and cluster ports, as announced.
+    /// The advertised address of the node's API and cluster ports.
     pub address: IpAddr,
     pub cluster: Cluster,
     pub state: SharedState,
     pub commands: CommandClient,
-    /// The conditions of this node that operators are to know.
     pub conditions: NodeAlarms,
     /// Keys and credentials.
     pub vault: Arc<Vault>,
     /// Prompts and music.
     pub sounds: Arc<AudioCache>,
     pub voices: Arc<TtsEngine>,
-    /// The announcements that are part of the program.
     pub speech: SystemPrompts,
     pub engine: Engine,
     pub recorder: Recorder,
     pub recordings: Arc<Recordings>,
     pub limiter: CallLimiter,
-    /// New calls that wait for their commit.
+    /// Limits new calls that are waiting for their commit.
     pub arriving: ArrivalLimiter,
-    /// The same for registrations, so that neither crowds out the other.
+    /// A separate limit for registrations, so that neither starves the other.
     pub registering: ArrivalLimiter,
-    /// Replay protection of digest answers.
+    /// Replay protection for digest authentication.
     pub verifier: Verifier,
     /// Failed logins.
     pub logins: failed_logins::SipLoginThrottle,
-    /// Sources that guess passwords or search for accounts.
+    /// Sources that brute-force passwords or scan for accounts.
     pub suspects: bans::BanTracker,
-    /// Phones that do not answer when they are asked for their password.
+    /// Phones that ignore digest challenges.
     pub unanswered: ignored_challenge::IgnoredChallenges,
-    /// Phones whose extension the site does not have.
+    /// Phones that use an extension that the site does not have.
     pub unknown: unknown_extension::UnknownExtensions,
-    /// Calls of callers who have proved nothing.
+    /// Limits on unauthenticated calls.
     pub strangers: guests::GuestLimits,
-    /// Lets them prove where they are.
+    /// The key for return routability checks of guests.
     pub proving: return_routability::RoutabilityKey,
-    /// Answers to calls over trunks that nobody has acknowledged.
+    /// Answered trunk calls whose ACK never arrived.
     pub unacknowledged: missing_ack::MissingAckMonitor,
-    /// The routes to carriers that are to be checked.
+    /// Network routes to carriers that are due for a check.
     pub routes: route_check::RouteMonitor,
-    /// Calls refused by carriers, and to them.
+    /// Rejected calls to and from carriers.
     pub refusals: rejections::Rejections,
-    /// Callers whom nobody can answer.
+    /// Inbound calls to unknown DIDs.
     pub lost_callers: unknown_did::UnknownDids,
-    /// Callers from addresses of no trunk who gave no account.
+    /// Calls without credentials from addresses that match no trunk.
     pub no_account: unknown_source::UnknownSources,
     /// Phones that have lost their registration.
     pub phones_gone: mass_expiry::MassExpiryMonitor,
-    /// Phones whose registration was ended from another host.
+    /// Phones whose registration was displaced from another host.
     pub pushed_out: displaced::DisplacedRegistrations,
-    /// The limits of each extension.
     pub extensions: extension_limits::ExtensionLimits,
-    /// Numbers and devices of a site, indexed for the look-ups of each call.
+    /// Each site's numbers and devices, indexed for per-call lookups.
     pub directories: DirectoryCache,
-    /// Addresses of the hosts that trunks name.
+    /// Resolved addresses of trunk hosts.
     pub names: Arc<dns::DnsCache>,
-    /// Answers what flows look up.
+    /// Data dips for flows.
     pub look_ups: Arc<Lookups>,
     /// Voice bots and listen-only streams.
     streams: streams::Streams,
     pub ports: SipPorts,
-    /// The certificate shown to carriers that ask for one.
+    /// The client certificate for carriers that require mutual TLS.
     pub shown: tls::TrunkClientCert,
     pub legs: LegTable,
     /// Legs whose far ends send no audio.
     pub silent: rtp_timeout::RtpTimeouts,
     pub quality: quality::AudioQualityTracker,
-    /// Events of SIP legs. The sender may not wait, so the channel has no bound of its own: the
-    /// events of each leg are bounded, and so is the number of legs.
+    /// SIP leg events. The sender must not block, so the channel is unbounded; both the events per leg and the number
+    /// of legs are bounded.
     pub reports: mpsc::UnboundedSender<leg_events::QueuedLegEvent>,
-    /// Orphaned legs whose far ends have given a final answer. The rows bound their number.
+    /// Orphaned legs whose far end has sent a final response. Bounded by the number of rows.
     pub released: mpsc::Sender<LegId>,
-    /// Orphaned legs that this node has told, as long as their rows exist.
+    /// Orphaned legs that this node has already signalled to end, retained while their rows exist.
     pub told: parking_lot::Mutex<std::collections::BTreeSet<LegId>>,
     pub disk: Arc<DiskWatch>,
-    /// Service addresses this process put on the machine's interfaces.
+    /// Service addresses that this process added to the host's interfaces.
     pub interfaces: Arc<interface::Interfaces>,
-    /// The same for routed addresses.
+    /// Host routes added for routed service addresses.
     host_routes: HostRoutes,
     fallbacks: Arc<survivability::fallback::FallbackAddresses>,
     routing: RoutingConfig,
     /// Moves addresses in the operator's network.
     pub address_hook: Arc<AddressHook>,
-    /// The runtime of telephony. A connection opened on another one would end with that one.
+    /// The telephony runtime. A connection opened on another runtime would close when that one shuts down.
     pub runtime: tokio::runtime::Handle,
     /// Set when telephony stops, so that no address is bound again.
     pub stopped: std::sync::atomic::AtomicBool,
-    /// Signalling; set right after it has started, before any address is bound.
+    /// The SIP endpoint; set right after it starts, before any address is bound.
     endpoint: std::sync::OnceLock<Endpoint>,
     /// Call actors; set before any address is bound.
     call_registry: std::sync::OnceLock<CallRegistry>,
-    /// True for the telephony of [`survivability`], whose state and commands are private to this node.
+    /// True for the [`survivability`] instance, whose state and commands are private to this node.
     is_local: bool,
-    /// Set in the other one, before any address is bound.
+    /// Set on the replicated instance, before any address is bound.
     survivor: std::sync::OnceLock<Survivability>,
     /// The recordings of the cluster.
     pub catalog: Catalog,
@@ -220,8 +217,8 @@ impl Shared {
         self.call_registry.get()
     }
 
-    /// A place for a stranger's call; `is_there` if the source has proved where it is. `None` for a source in a trusted
-    /// network: no limit applies there.
+    /// Admits a guest call; `is_verified` if the source passed the return routability check. `None` for a source in a
+    /// trusted network, where no limit applies.
     pub fn admit_guest(
         &self,
         (source, is_there): (IpAddr, bool),
@@ -235,13 +232,13 @@ impl Shared {
         place.map(Some)
     }
 
-    /// True for a source in a trusted network of the node file.
+    /// True if the source is in one of the node file's trusted networks.
     pub fn trusts(&self, source: IpAddr) -> bool {
         let endpoint = self.endpoint();
         endpoint.is_some_and(|endpoint| endpoint.trusts(source))
     }
 
-    /// Whether this node holds a service address now, and at which epoch.
+    /// The epoch at which this node holds a service address; `None` if it does not.
     pub fn held_epoch(&self, address: IpAddr) -> Option<u32> {
         let state = self.state.read();
         let row = state.addresses.get(&address)?;
@@ -259,7 +256,7 @@ pub struct Telephony {
 pub enum StartError {
     #[error("the RTP engine cannot start: {0}")]
     Media(#[from] strowger_media::StartError),
-    /// A thread for recordings could not be started.
+    /// A recording thread could not be spawned.
     #[error("the recorder cannot start: {0}")]
     Recorder(#[from] std::io::Error),
     #[error("the call actors cannot start: {0}")]
@@ -371,12 +368,12 @@ impl Telephony {
         Ok(Self { shared })
     }
 
-    /// Shared by all parts; for metrics and status.
+    /// The shared state, for metrics and status.
     pub fn shared(&self) -> &Arc<Shared> {
         &self.shared
     }
 
-    /// True if every service address that the state gives this node is bound.
+    /// True if every service address assigned to this node is bound.
     pub fn is_serving(&self) -> bool {
         let Some(endpoint) = self.shared.endpoint() else {
             return false;
@@ -390,7 +387,7 @@ impl Telephony {
             .all(|row| bound.contains(&row.address))
     }
 
-    /// Takes in a message from another node. False when it is not a telephony message.
+    /// Handles a message from another node. False if it is not a telephony message.
     pub fn handle_peer_message(&self, body: &[u8]) -> bool {
         peer_relay::handle_peer_message(&self.shared, body) || actors::receive(&self.shared, body)
     }
@@ -409,7 +406,7 @@ impl Telephony {
         self.shared.interfaces.remove_all().await;
         self.shared.host_routes.remove_all().await;
         self.shared.address_hook.stop();
-        // Phones that connect again at once are not refused until the addresses are off the interfaces.
+        // Dropped only after the addresses are removed, so that phones that reconnect immediately are not refused.
         drop(vacated);
         failover::reset_filter::remove(&self.shared).await;
         info!("telephony has stopped");

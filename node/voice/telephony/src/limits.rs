@@ -1,172 +1,161 @@
-//! The limits of this crate, each with its reason, beside those that the daemon shares.
+//! This crate's limits, with their rationale. Re-exports the daemon-wide limits.
 
 use std::time::Duration;
 
 pub use strowger_platform::limits::*;
 
-/// Addresses of one host that a call tries before the next destination has its turn. A host with
-/// many addresses would use up all attempts of the call, and a backup would never be tried.
+/// Addresses of one host that a call tries before moving on to the next destination. Otherwise a host with many
+/// addresses would use up all attempts, and the backup would never be tried.
 pub const ADDRESSES_PER_TURN: usize = 4;
 
-/// How often a far end that stays silent is asked whether it knows the call.
+/// Minimum interval between dialog probes to a far end that sends no RTP.
 pub const QUESTION_EVERY: Duration = Duration::from_secs(300);
 
-/// How long a phone whose TCP connection was lost may stay away. It registers within
-/// `TCP_EXPIRES_S`, and once more within a minute if that fails.
+/// How long a phone may take to reconnect after losing its TCP connection. It re-registers within `TCP_EXPIRES_S`, and
+/// retries within a minute if that fails.
 pub const TCP_RETURN_MAX: Duration = Duration::from_secs(120);
 
-/// Final answers of orphaned legs that wait to be reported: more than a node has legs. If there
-/// is no room, the far end repeats its answer, or the row is deleted by its deadline.
+/// Queue capacity for the final responses of orphaned legs; more than a node has legs. On overflow, the far end
+/// retransmits its response, or the row expires.
 pub const RELEASES_WAITING_MAX: usize = 65_536;
 
-/// How often a node looks whether a caller still speaks, and whether a message is copied.
+/// Poll interval for silence detection and replication of a caller's recording.
 pub const MESSAGE_LOOK: Duration = Duration::from_millis(150);
 
-/// How long a caller waits for the copy of a message. Then the exchange says that it may be lost.
+/// How long a caller waits for a message to be replicated before being warned that it may be lost.
 pub const MESSAGE_COPIED: Duration = Duration::from_secs(10);
 
-/// How long screening waits for a voicemail's last chunk.
+/// How long the silence check waits for a voicemail's last chunk.
 pub const MESSAGE_WRITTEN: Duration = Duration::from_secs(2);
 
-/// Bytes of a stranger's INVITE; a longer one is answered 513. All of it is written to the log,
-/// and phones send about 1,000.
+/// Maximum size of a guest's INVITE; a larger one gets 513. It is written to the Raft log in full, and phones send
+/// about 1,000 bytes.
 pub const STRANGER_INVITE_BYTES_MAX: usize = 4_096;
 
-/// The part of a service address's RTP ports, in percent, that strangers' calls may occupy. The
-/// others are reserved for phones and trunks. A call takes two pairs of ports: one for the
-/// caller, one for the far end.
+/// Percentage of a service address's RTP ports that guest calls may use. The rest is reserved for phones and trunks. A
+/// call takes two port pairs, one per leg.
 pub const STRANGER_PORTS_PERCENT: usize = 10;
 
-/// The part of all RTP ports that the node may open at once, in percent, that strangers' calls may
-/// occupy. It matters where the system allows few open files.
+/// Percentage of the node's total RTP port capacity that guest calls may use. This matters when the open file limit is
+/// low.
 pub const STRANGERS_PORTS_PERCENT: usize = 25;
 
-/// Calls that strangers may begin from one source: this many at once, and one more each
-/// `STRANGER_CALL_EVERY`. A further one gets 503. Each call leaves a record of some 1.5 kB on
-/// every node, so one source causes at most 65 MB a day.
+/// Burst size for guest calls per source, refilled by one every `GUEST_CALL_INTERVAL`. Excess calls get 503. Each call
+/// stores a CDR of about 1.5 kB on every node, so one source adds at most 65 MB a day.
 pub const STRANGER_CALLS_BURST: u32 = 20;
 
-/// See `STRANGERS_CALLS_BURST`.
+/// Refill interval for `GUEST_CALLS_TOTAL_BURST`.
 pub const STRANGERS_CALL_EVERY: Duration = Duration::from_millis(500);
 
-/// The part of `STRANGERS_CALLS_BURST` that is kept for sources that have begun no call lately: a
-/// few busy ones do not use up all of it.
+/// The share of `GUEST_CALLS_TOTAL_BURST` reserved for sources without recent calls, so that a few busy sources cannot
+/// exhaust it.
 pub const STRANGERS_CALLS_KEPT: u32 = 50;
 
-/// Sources of strangers' calls that are counted. If there is no room, idle ones are dropped; if
-/// none is idle, a new source gets 503.
+/// Maximum guest sources tracked. When full, idle sources are evicted; if none is idle, a new source gets 503.
 pub const STRANGER_SOURCES_MAX: usize = 16_384;
 
-/// Calls that one extension may begin at a node: this many at once, and one more each
-/// `EXTENSION_CALL_EVERY`. A further one gets 503. More than a small switchboard begins, and a
-/// stolen password causes at most 260 MB of records a day. Emergency calls have as many for
-/// themselves: nobody dials so fast, and a program that does must not fill the disk.
+/// Burst size for calls per extension and node, refilled by one every `EXTENSION_CALL_INTERVAL`. Excess calls get 503.
+/// This is more than a small switchboard needs, and caps the CDRs from a stolen password at 260 MB a day. Emergency
+/// calls have a separate budget of the same size: no person dials that fast, and an autodialler must not fill the disk.
 pub const EXTENSION_CALLS_BURST: u32 = 100;
 
-/// See `EXTENSION_SUBSCRIBES_BURST`.
+/// Refill interval for `EXTENSION_SUBSCRIBES_BURST`.
 pub const EXTENSION_SUBSCRIBE_EVERY: Duration = Duration::from_millis(200);
 
-/// A source that has begun no more than this at an extension gets the last quarter of these
-/// allowances too …
+/// A source that stays within this burst may also use the reserved last quarter of an extension's rate limit.
 pub const EXTENSION_FEW: u32 = 5;
 
-/// … and is forgiven one after so many times the pause that holds for the extension.
+/// The per-source refill interval, as a multiple of the extension's.
 pub const EXTENSION_SOURCES: u32 = 10;
 
-/// Extensions, and pairs of them and sources, that are counted for these limits, each. If there is no
-/// room, idle ones are dropped; if none is idle, further ones are not limited.
+/// Maximum extensions, and maximum extension-source pairs, tracked for these limits. When full, idle entries are
+/// evicted; if none is idle, new ones are not limited.
 pub const EXTENSIONS_COUNTED_MAX: usize = 65_536;
 
-/// Refused calls of an extension that leave a record at a node: this many at once, and one more each
-/// `REFUSED_FORGOTTEN_AFTER`, which is as many an hour. Further ones are only counted.
+/// Burst size for CDRs of refused calls per extension and node, refilled by one every `REFUSED_CDR_INTERVAL` (a full
+/// burst per hour). Excess calls are only counted.
 pub const REFUSED_RECORDED: u32 = 20;
 
-/// See `REFUSED_RECORDED`.
+/// Refill interval for `REFUSED_CDRS_BURST`.
 pub const REFUSED_FORGOTTEN_AFTER: Duration = Duration::from_secs(180);
 
-/// The part of a service address's RTP ports, in percent, that the calls of one extension may
-/// occupy at a node, with all phones that ring for them. A further call gets 403, a further phone
-/// does not ring. It matters where the system allows few open files, and where the addresses share
-/// the ports of one public address.
+/// Percentage of a service address's RTP ports that one extension's calls, including their forks, may use on a node.
+/// Beyond it, a call gets 403 and a fork is not rung. This matters when the open file limit is low, or the addresses
+/// share the ports of one public address.
 pub const EXTENSION_PORTS_PERCENT: usize = 25;
 
-/// See `GUESSES_WHEN_NOISY`.
+/// Failed logins by a source, or for an account, after which `LOGIN_FAILURES_UNDER_ATTACK` applies.
 pub const GUESSES_NOISY: u32 = 50;
 
-/// Wrong passwords from one source for any accounts before it is held back as a whole, on every node.
+/// Failed logins from one source, across all accounts, before it is banned cluster-wide.
 pub const GUESSES_BANNED: u32 = 100;
 
-/// Accounts for which one source has tried a wrong password before every node holds it back for some minutes. A phone
-/// hardly ever has so many lines.
+/// Distinct accounts with failed logins from one source before it is banned cluster-wide for some minutes. Few phones
+/// have that many lines.
 pub const ACCOUNTS_GUESSED: u32 = 10;
 
-/// One of these accounts is forgiven after this time: those of a slow guesser count as well.
+/// Decay interval for `BAN_FAILED_ACCOUNTS`; long enough to catch a slow brute-force attack.
 pub const ACCOUNT_FORGIVEN_AFTER: Duration = Duration::from_secs(360);
 
-/// An account counts again only if it was not tried for this long: phones with a wrong password go on for days.
+/// An account is counted again only after this long without an attempt, because a phone with a wrong password retries
+/// for days.
 pub const ACCOUNT_COUNTED_AGAIN: Duration = Duration::from_secs(3_600);
 
-/// Requests from one source that were asked for a password in a row, without any right one, before it is slowed
-/// down on every node.
+/// Consecutive challenged requests from one source, without a successful login, before it is throttled cluster-wide.
 pub const SCANS_SLOWED: u32 = 2_000;
 
-/// One of these is forgiven after this time.
+/// Decay interval for `SCAN_THRESHOLD`.
 pub const SCAN_FORGIVEN_AFTER: Duration = Duration::from_secs(1);
 
-/// One wrong password is forgiven after this time. A person who corrects a typing mistake waits
-/// no longer, and an attacker has at most 2,880 attempts a day at an account.
+/// Decay interval for one failed login. A user who corrects a typo waits no longer than this, and an attacker gets at
+/// most 2,880 attempts per account and day.
 pub const GUESS_FORGIVEN_AFTER: Duration = Duration::from_secs(30);
 
-/// Failed logins from one source that get their own line in the log: this many at once, and one
-/// more each minute. The others are summed up.
+/// Burst size for individually logged login failures per source, refilled by one a minute. The rest are summarised.
 pub const LOGIN_LINES_BURST: u32 = 5;
 
-/// See `LOGIN_LINES_BURST`.
+/// Refill interval for `LOGIN_LOG_BURST`.
 pub const LOGIN_LINE_EVERY: Duration = Duration::from_secs(60);
 
-/// A phone that wants to register, and has been asked for its password so often without an answer, appears
-/// in the log.
+/// Ignored REGISTER challenges after which a phone is logged.
 pub const UNANSWERED_TOLD: u32 = 4;
 
-/// One such question is forgotten after this time.
+/// Decay interval for `IGNORED_CHALLENGE_THRESHOLD`.
 pub const UNANSWERED_FORGOTTEN_AFTER: Duration = Duration::from_secs(600);
 
-/// Sources whose failed logins appear in the log; those of further sources are only counted.
+/// Maximum sources whose failed logins are logged; the rest are only counted.
 pub const LOGIN_SOURCES_MAX: usize = 1_024;
 
-/// How often failed logins are summed up: one line in the log for each source, and one entry
-/// with an event for each.
+/// Interval of the failed login summary: one log line per source, and one Raft entry with an event per source.
 pub const LOGINS_SUMMED_UP: Duration = Duration::from_secs(10);
 
-/// Calls in a row that a carrier refuses before an alarm says so. Fewer may be the fault of a number.
+/// Consecutive carrier rejections that raise an alarm. Fewer may be caused by a single bad number.
 pub const REFUSALS_TOLD: u32 = 3;
 
-/// How long alarms about refused calls stand after the last one, ms.
+/// How long a rejection alarm stays raised after the last rejected call.
 pub const REFUSALS_STAND_MS: u64 = 3_600_000;
 
-/// Numbers for which calls from carriers are counted although the site lacks them. Further ones are not.
+/// Maximum unconfigured numbers for which inbound calls from carriers are counted.
 pub const LACKING_MAX: usize = 64;
 
-/// Opening hours are worked out again when less than this is left, in ms. With eight days left,
-/// the exchange goes on for more than a week without a leader that could do it.
+/// Opening hours are recomputed when less than this remains. Eight days let the cluster run for over a week without a
+/// leader that can recompute them.
 pub const HOURS_LEFT_MIN_MS: u64 = 8 * 24 * 3_600_000;
 
-/// How often the leader checks whether opening hours have to be worked out. The check costs
-/// next to nothing, and a cluster that was off for weeks needs them soon after it has a leader.
+/// How often the leader checks whether opening hours need recomputing. The check is cheap, and a cluster that was down
+/// for weeks needs them soon after electing a leader.
 pub const HOURS_LOOK: Duration = Duration::from_secs(2);
 
-/// Changes of the session and transfers that the far end of one leg may ask for: this many at once,
-/// and one more each `LEG_CHANGE_EVERY`. A further one gets 500 with Retry-After. Each of them is
-/// written to the log of all nodes, with the SDP; people press such keys a few times a minute.
+/// Burst size for session changes and transfers per leg, refilled by one every `LEG_CHANGE_INTERVAL`. Excess requests
+/// get 500 with Retry-After. Each is written to the Raft log with its SDP; users need only a few per minute.
 pub const LEG_CHANGES_BURST: u32 = 12;
 
-/// See `LEG_CHANGES_BURST`.
+/// Refill interval for `LEG_CHANGES_BURST`.
 pub const LEG_CHANGE_EVERY: Duration = Duration::from_secs(1);
 
-/// Longest lifetime of a registration over a connection, s. The connection is lost with the node that has
-/// it. A phone over TLS or behind a NAT can be called again only after it has connected and registered
-/// anew, and some phones do so only when their registration is about to end, even if they have seen their
-/// connection close. The refreshes of a thousand phones cost all nodes together 5 % of one processor.
+/// Maximum registration expiry over a connection. The connection is lost with its node. A phone over TLS or behind NAT
+/// is then unreachable until it reconnects and re-registers, and some phones do that only just before expiry, even if
+/// they saw the connection close. Refreshes from a thousand phones cost 5 % of one CPU across the cluster.
 pub const TCP_EXPIRES_S: u32 = 60;
 
 /// How often a media stream checks its timeouts. A bot's data is committed at most this often.
@@ -181,11 +170,11 @@ pub const STREAM_BACKOFF_MAX: Duration = Duration::from_secs(16);
 /// The lifetime of a stream's alarm, because this node may get no further call that could clear it.
 pub const STREAM_ALARM: Duration = Duration::from_secs(900);
 
-/// Frames and marks that wait to be sent to a bot: enough to clear a full playout buffer with a mark on every frame.
-/// Beyond it, the session fails.
+/// Frames and marks queued for a bot: enough to clear a full playout buffer with a mark on every frame. On overflow,
+/// the session fails.
 pub const BOT_OUTPUTS: usize = 16_384;
 
-/// DTMF digits that wait for a bot's connection; further ones are dropped.
+/// DTMF digits queued for a bot's connection; further ones are dropped.
 pub const BOT_DIGITS: usize = 256;
 
 /// The mean µ-law magnitude above which a frame counts as speech: about -40 dBFS.

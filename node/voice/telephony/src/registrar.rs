@@ -37,37 +37,37 @@ use crate::security::known_peers;
 use crate::signalling::admission;
 use crate::survivability::REGISTRATION_S;
 
-/// Longest name of a host (RFC 1035 §2.3.4).
+/// Maximum host name length (RFC 1035 §2.3.4).
 const HOST_BYTES_MAX: usize = 253;
 
 /// A longer User-Agent is truncated.
 const USER_AGENT_CHARS: usize = 128;
 
-/// How long a REGISTER may wait for its commit. If it fails, the phone sends it again.
+/// Commit timeout for a REGISTER. The phone retries on failure.
 const DEADLINE: Duration = Duration::from_millis(900);
 
-/// The lifetimes we grant.
+/// The expiry range that we grant.
 const BOUNDS: ExpiryBounds =
     ExpiryBounds { min_s: limits::REGISTRATION_S_MIN, max_s: limits::REGISTRATION_S_MAX, default_s: 3_600 };
 
-/// Those for phones that set themselves up. A phone that was removed rings until its registration
-/// ends, so that must be soon.
+/// The expiry range for self-provisioned phones. It is short, because a removed phone keeps ringing until its
+/// registration expires.
 const PHONE_BOUNDS: ExpiryBounds = ExpiryBounds { max_s: PHONE_EXPIRES_S, default_s: PHONE_EXPIRES_S, ..BOUNDS };
 
-/// Longest lifetime over TCP and TLS while at most [`BRIEF_REGISTRATIONS`] extensions are registered, s. Some phones
-/// that have lost their connection are back only when it ends. Browsers keep [`TCP_EXPIRES_S`]: they connect again at
-/// once, and let a hidden page act once a minute only.
+/// Maximum expiry over TCP and TLS while at most [`SHORT_EXPIRY_REGISTRATIONS_MAX`] extensions are registered. Some
+/// phones reconnect only when their registration expires. Browsers keep [`TCP_EXPIRES_S`]: they reconnect immediately,
+/// and throttle a background tab's timers to once a minute.
 const TCP_EXPIRES_BRIEF_S: u32 = 30;
-/// The refreshes of so many phones cost all nodes together 10 % of one processor. Those of ten thousand would take a
-/// whole one, instead of half.
+/// Refreshes from this many phones cost 10 % of one CPU across the cluster. Ten thousand would take a whole CPU instead
+/// of half.
 const BRIEF_REGISTRATIONS: usize = 1_000;
 
-/// True for TCP and TLS. Over UDP there is no connection, and browsers look after theirs.
+/// UDP has no connection, and browsers manage their own.
 fn has_own_connection(protocol: Protocol) -> bool {
     protocol.is_reliable() && !protocol.is_websocket()
 }
 
-/// The lifetimes for a phone that registers over this transport, while so many extensions are registered.
+/// The expiry range for a transport, given the number of registered extensions.
 fn bounds(is_of_phone: bool, protocol: Protocol, registered: usize) -> ExpiryBounds {
     let bounds = if is_of_phone { PHONE_BOUNDS } else { BOUNDS };
     if !protocol.is_reliable() {
@@ -78,8 +78,8 @@ fn bounds(is_of_phone: bool, protocol: Protocol, registered: usize) -> ExpiryBou
     ExpiryBounds { max_s: longest_s, default_s: longest_s, ..bounds }
 }
 
-/// Serves one REGISTER. One that has no password yet gets no task of its own. Its challenge is kept all the same: some
-/// senders give up if a repetition is answered with another one.
+/// Serves a REGISTER. One without credentials is challenged inline, without spawning a task. The challenge is still
+/// stored, because some clients give up if a retransmission gets a different one.
 pub fn serve(shared: Arc<Shared>, incoming: IncomingRequest) {
     if auth::has_credentials(incoming.request()) {
         task::spawn(async move {
@@ -94,13 +94,13 @@ pub fn serve(shared: Arc<Shared>, incoming: IncomingRequest) {
     }
 }
 
-/// The private state that takes registrations without quorum: many phones dial only while registered.
+/// The node-local instance that accepts registrations without quorum, since many phones dial only while registered.
 fn in_outage(shared: &Shared) -> Option<&Arc<Shared>> {
     shared.survivability().filter(|survivor| survivor.is_outage())?;
     shared.local_instance()
 }
 
-/// Checks that the sender has a password of the extension in To. The error is the response to send.
+/// Authenticates the sender as the extension in To. The error is the response to send.
 fn log_in(shared: &Shared, incoming: &IncomingRequest) -> Result<(TenantId, AuthenticatedSender), Response> {
     let request = incoming.request();
     let is_served = shared.cluster.lease_valid() || in_outage(shared).is_some();
@@ -120,7 +120,7 @@ fn log_in(shared: &Shared, incoming: &IncomingRequest) -> Result<(TenantId, Auth
     if answers {
         phones.on_answered(from, extension.as_str());
     }
-    // An extension that does not exist is challenged as well: guessing numbers reveals nothing.
+    // Unknown extensions are challenged too, to prevent enumeration.
     let sender = auth::authenticate(shared, &site, Some(&extension), incoming);
     if sender.is_err() && !answers && site.extensions.contains_key(&extension) {
         phones.on_challenged(from, extension.as_str(), Instant::now());
@@ -150,6 +150,7 @@ async fn register(
     let mut bounds = bounds(sender.is_of_phone, flow.protocol, registered);
     let store = in_outage(shared).unwrap_or(shared);
     if store.is_local {
+        // This registration is not replicated, so it is kept short: the first refresh after the outage commits it.
         (bounds.max_s, bounds.default_s) = (REGISTRATION_S, REGISTRATION_S);
     }
     let wanted = match parse_register(request, bounds) {
@@ -166,6 +167,7 @@ async fn register(
     let token = sender.token.filter(|_| has_level_3);
     let wish = |contact| {
         let mut wish = wish(contact, request, &flow);
+        // A trunk would accept an INVITE to its own port as one of our outbound calls.
         wish.listens_at.take_if(|_| legs::is_trunk_host(shared, source));
         wish.server.clone_from(&server);
         wish.token = token;
@@ -192,12 +194,13 @@ async fn register(
     let Some(arrival) = shared.registering.try_acquire(claim, Instant::now()) else {
         return busy_response(incoming);
     };
+    // The reply has only the resulting bindings, and displacement detection needs the earlier ones too.
     let before = bindings::of_extension(&store.state.read(), &own).to_vec();
     let reply = store.commands.propose(&command, DEADLINE).await;
     arrival.committed(Instant::now());
     match reply {
         Ok(Reply::Registered { now, bindings }) => {
-            // The phone counts as known from its next message on; the rows say so a little later.
+            // Treat the phone as a known peer from its next message on, since the replicated state lags slightly.
             let call_id = request.headers.call_id();
             let by = RegisterSender { host: source, call_id };
             displaced::detect_displacement(shared, &own, (&before, &bindings), by, now);
@@ -226,8 +229,8 @@ async fn register(
     }
 }
 
-/// True if a phone at this address has registered at the extension with this Call-ID. It keeps that for refreshes (RFC
-/// 3261 §10.2.4), and nobody else is told it.
+/// Whether the extension has a binding from this source with this Call-ID. A phone reuses its Call-ID for refreshes
+/// (RFC 3261 §10.2.4), and it is not disclosed to anyone else.
 fn is_registered(state: &State, extension: &TenantKey<Extension>, (source, call_id): (IpAddr, &str)) -> bool {
     let mut phones = bindings::of_extension(state, extension).iter();
     phones.any(|phone| phone.call_id == call_id && phone.flow.remote.ip() == source)
@@ -270,8 +273,7 @@ fn wish(contact: ContactBinding, request: &Request, flow: &Flow) -> ContactReque
     }
 }
 
-/// The name by which a phone knows this exchange, from the host in its REGISTER. `None` for an address or a domain of
-/// the site, which are known without it.
+/// The server name in a phone's REGISTER. `None` for an IP address or a site domain, which are recognised anyway.
 fn server_named(state: &State, host: &str) -> Option<String> {
     let is_address = host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
     let is_known = is_address || state.tenant_of(host).is_some();

@@ -1,4 +1,4 @@
-//! The supervised background tasks of telephony.
+//! The telephony crate's supervised background tasks.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::trunk::{dns, rejections, route_check};
 use crate::{Shared, legs};
 
 impl Shared {
-    /// Tasks of the instance that carries emergency calls without quorum have names of their own.
+    /// Prefixes the task names of the node-local emergency instance.
     pub(crate) fn task_name(&self, name: &str) -> String {
         let prefix = if self.is_local { "emergency-" } else { "" };
         format!("{prefix}{name}")
@@ -26,7 +26,7 @@ impl Shared {
         strowger_supervisor::spawn(&self.task_name(name), self, start);
     }
 
-    /// Spawns a task that follows changes of the state.
+    /// Spawns a task that is woken by state changes.
     pub(crate) fn spawn_woken<F>(
         self: &Arc<Self>,
         name: &str,

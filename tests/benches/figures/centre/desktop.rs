@@ -80,7 +80,7 @@ impl Desktops {
                 wrap_up_due: None,
             };
             desktops.threads.push(std::thread::spawn(move || {
-                // Real desktops do not poll in step.
+                // Stagger the start, because real desktops do not poll in lockstep.
                 sleep(POLL * n / agents);
                 desktop.run();
             }));
@@ -92,7 +92,7 @@ impl Desktops {
         self.shared.requests.load(Relaxed)
     }
 
-    /// Panics unless all desktops still run, and this many calls had their screen pop and their outcome.
+    /// Panics unless all desktops are still running and `calls` calls have had a screen pop and an outcome.
     pub fn assert_handled(&self, calls: u32) {
         assert!(!self.threads.iter().any(JoinHandle::is_finished), "a desktop failed");
         for (claim, count) in [
@@ -167,7 +167,7 @@ impl Desktop {
         body(path, self.api.get(path))
     }
 
-    /// Sends a command about the current call.
+    /// Sends a command for the current call.
     fn command(&self, mut command: Value) {
         let id = format!("page_{}", self.shared.requests.fetch_add(1, Relaxed));
         command["id"] = id.as_str().into();

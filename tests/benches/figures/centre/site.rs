@@ -111,7 +111,7 @@ impl Centre {
 }
 
 impl Recordings {
-    /// The audio in a caller's finished recording.
+    /// The audio duration of a caller's finished recording.
     fn length(&self, caller: &str) -> Option<Duration> {
         let ms = match self {
             Self::Api(api) => {

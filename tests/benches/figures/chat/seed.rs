@@ -17,7 +17,7 @@ use strowger_state::SharedState;
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::eventually;
 
-/// Chats that one entry opens and the next closes.
+/// Chats per batch. One log entry opens them and the next closes them.
 const WAVE: usize = 2_500;
 const TABLES: [Table; 3] = [Table::ClosedConversation, Table::ConversationMessage, Table::ConversationIndex];
 const BACKFILL_TIMEOUT: Duration = Duration::from_secs(1_800);
@@ -90,14 +90,14 @@ fn question(n: usize) -> ConversationChange {
 
 fn entry(index: u64, changes: Vec<ConversationChange>) -> LogEntry {
     let proposals = (index * WAVE as u64..).zip(changes).map(|(sequence, change)| Proposal {
-        // Not a daemon's node number, whose requests would count as repeats.
+        // A node ID that no daemon has, or the daemon's requests would be treated as duplicates.
         request: RequestId { node: 4, incarnation: 1, sequence },
         command: encode_command(&Command::Conversation { tenant: "demo".into(), change: Box::new(change) }),
     });
     LogEntry { index, stamp_ms: super::now_ms() as u64, proposals: proposals.collect() }
 }
 
-/// A machine that only writes these rows.
+/// A state machine that only writes these rows.
 #[derive(Clone)]
 struct History(Vec<(Table, Vec<u8>, Vec<u8>)>);
 

@@ -1,4 +1,4 @@
-//! The servers that are compared. All have the same extensions, and the password of each is `p` and its number.
+//! The servers under comparison. All have the same extensions, each with `p` plus its number as the password.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream};
@@ -19,21 +19,21 @@ use strowger_tests::usage;
 use crate::workload::includes;
 use crate::{REGISTRATIONS, extension, write_users};
 
-/// The address of a peer, as `machines/figures.cfg` has it.
+/// The peer's address, matching `machines/figures.cfg`.
 const PEER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(127, 0, 0, 41)), 5_060);
-/// jemalloc prints its sums, without details, each time another MiB was allocated. Any build of the daemon does so.
+/// Makes jemalloc print summary stats after each MiB allocated. Works with any build of the daemon.
 const MALLOC_CONF: &str = "stats_interval:1048576,stats_interval_opts:gdablxeh";
 
-/// A program that is measured.
+/// A system under test.
 pub enum Subject {
-    /// Three nodes with the programs in this folder.
+    /// Three nodes running the binaries in this directory.
     Strowger(PathBuf),
     Asterisk(Unpacked),
     /// With rtpengine.
     Kamailio(Unpacked),
 }
 
-/// A running subject, ended when dropped.
+/// A running subject, stopped on drop.
 pub enum Server {
     Strowger(Cluster),
     Asterisk { asterisk: Asterisk, _network: Network },
@@ -43,25 +43,25 @@ pub enum Server {
 /// A running rtpengine, killed when dropped.
 pub struct Rtpengine(Child);
 
-/// The counters of a server at one moment. NaN stands for one that it does not have.
+/// A snapshot of a server's counters. Unavailable counters are NaN.
 pub struct Reading {
     at: Instant,
     memory_mib: f64,
     cpu_ms: f64,
     machine_cpu_ms: f64,
-    /// By thread: the count of a thread is gone when the thread ends.
+    /// Context switches per thread, because a thread's count disappears when it exits.
     switches: Option<BTreeMap<String, f64>>,
     syncs: f64,
     allocations: f64,
 }
 
-/// The resources that one piece of work has used, over all processes of a server.
+/// Resource usage per operation, summed over all of a server's processes.
 #[derive(Clone, Copy)]
 pub struct Used {
-    /// Of the whole server, at the end.
+    /// The server's total memory at the end of the run.
     pub memory_mib: f64,
     pub cpu_ms: f64,
-    /// That of the whole machine, with the phones and the kernel.
+    /// Machine-wide CPU time, including the phones and the kernel.
     pub machine_cpu_ms: f64,
     /// Utilisation of all cores, from 0 to 1.
     pub busy: f64,
@@ -71,7 +71,7 @@ pub struct Used {
 }
 
 impl Subject {
-    /// The selected peers with their names. A missing one keeps the section off the page.
+    /// The selected peers and their names. If one is missing, the section is not published.
     pub fn peers() -> Vec<(&'static str, Self)> {
         let mut peers = Vec::new();
         if includes("asterisk") {
@@ -87,7 +87,7 @@ impl Subject {
         peers
     }
 
-    /// Starts it in a new network, which is that of this thread from now on.
+    /// Starts the server in a new network namespace, which the calling thread enters.
     pub fn start(&self) -> Server {
         match self {
             Self::Strowger(programs) => Server::Strowger(Cluster::start_from(programs, "figures.toml", |folder| {
@@ -158,7 +158,7 @@ impl Server {
 }
 
 impl Reading {
-    /// The resources for each of `count` pieces of work that were done since `before`.
+    /// Resource usage per operation, for the `count` operations completed since `before`.
     pub fn since(&self, before: &Self, count: f64) -> Used {
         let switches = self.switches.as_ref().zip(before.switches.as_ref());
         let switches = switches.map_or(f64::NAN, |(now, before)| {
@@ -180,7 +180,7 @@ impl Reading {
 }
 
 impl Rtpengine {
-    /// It works in user space and with one thread, and frees the ports of a call at its end.
+    /// Runs single-threaded in user space, and frees a call's ports as soon as it ends.
     fn start() -> Self {
         let host = PEER.ip();
         let child = Command::new("setpriv")
@@ -212,7 +212,7 @@ fn has_counters() -> bool {
     setting("COUNTERS").is_some()
 }
 
-/// The column `nrequests` in the last sums that jemalloc has printed.
+/// The `nrequests` column of jemalloc's latest summary.
 fn allocations(cluster: &Cluster, node: u64) -> Option<f64> {
     let path = cluster.dir().join(format!("n{node}/log/start.log"));
     let printed = std::fs::read_to_string(path).ok()?;
@@ -259,7 +259,7 @@ pub fn asterisk(package: &Unpacked, extensions: u32, options: &str, trunks: &str
     ];
     let files = files.map(|(name, text)| (name, text.to_owned()));
     let asterisk = Asterisk::start_quiet(package.clone(), &files);
-    // This is its cheapest way to relay sound.
+    // Asterisk's cheapest way to relay RTP.
     asterisk.command("module load bridge_native_rtp.so");
     asterisk
 }

@@ -1,4 +1,4 @@
-//! The results of the comparison: a column for each server, and a row for each workload and measure.
+//! The comparison results: one column per server, one row per workload and metric.
 
 use std::fmt::Write as _;
 
@@ -179,7 +179,7 @@ fn measures(workload: Workload) -> Vec<(&'static str, Measure)> {
     measures
 }
 
-/// Another server's figure, and the ratio of ours to it.
+/// Another server's result, and the ratio of ours to it.
 fn cell(own: &Column, other: &Column, workload: Workload, measure: Measure) -> String {
     let value = rounded(other.value(workload, measure));
     match own.ratio_to(other, workload, measure) {

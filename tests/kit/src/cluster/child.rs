@@ -1,4 +1,4 @@
-//! Runs a node in a process of its own: the test program starts itself again.
+//! Runs a node in a child process, by re-executing the test binary.
 
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
@@ -12,7 +12,7 @@ use super::Counter;
 const DIR: &str = "STROWGER_TEST_DIR";
 const ADDRESS: &str = "STROWGER_TEST_ADDRESS";
 
-/// Body of the ignored test that runs as the child. It ends when it is killed.
+/// The body of the ignored test that acts as the child. Runs until it is killed.
 pub fn body(tune: impl Fn(&mut ClusterConfig)) {
     let (Ok(dir), Ok(address)) = (std::env::var(DIR), std::env::var(ADDRESS)) else {
         return;
@@ -27,7 +27,7 @@ pub fn body(tune: impl Fn(&mut ClusterConfig)) {
     }
 }
 
-/// Starts the test `name` of this program as a node with its data in `dir`.
+/// Starts this binary's test `name` as a node with its data in `dir`.
 pub fn spawn(name: &str, dir: &Path, address: SocketAddr, environment: &[(&str, &str)]) -> Child {
     let mut command = Command::new(std::env::current_exe().expect("this binary"));
     command.args(["--exact", name, "--ignored", "--nocapture", "--test-threads=1"]);
@@ -35,7 +35,7 @@ pub fn spawn(name: &str, dir: &Path, address: SocketAddr, environment: &[(&str, 
     command.stdout(Stdio::piped()).spawn().expect("spawn")
 }
 
-/// Waits until the child reports that it has started; false when it ended before.
+/// Waits until the child reports that it has started; false if it exits first.
 pub fn is_up(child: &mut Child) -> bool {
     let out = child.stdout.take().expect("piped");
     let mut lines = BufReader::new(out).lines();

@@ -1,4 +1,4 @@
-//! A simple test machine, and helpers that start nodes on loopback addresses of their own.
+//! A simple test state machine, and helpers that start each node on its own loopback address.
 
 pub mod child;
 
@@ -11,20 +11,19 @@ use std::time::{Duration, Instant};
 use strowger_cluster::{Cluster, ClusterConfig, OpenError, Role, identity};
 use strowger_model::ports::{EntryMeta, Machine, Outcome, Proposal, Proposer, Rows, RowsRead, Table};
 
-/// Counts commands per key and keeps the last reply of each proposer, as the real
-/// machine does. A command is `key` or `key=value`, or `wipe key`; the reply is the count and index.
-/// A key that begins with `private` is written to a table that only the machine reads.
+/// Counts commands and deduplicates requests by storing their replies, as the real state machine does. A command is
+/// `key`, `key=value` or `wipe key`; the reply is the count and log index. A key that begins with `private` is written
+/// to a table that only the state machine reads.
 #[derive(Default)]
 pub struct Counter {
     total: u64,
-    /// The highest feature level that its program supports; 0 means all.
+    /// The highest supported feature level; 0 means all.
     pub reads: u32,
     level: u32,
 }
 
 impl Counter {
-    /// A machine whose program supports levels up to `reads`. The command `level=N` raises the
-    /// level.
+    /// A state machine that supports levels up to `max_level`. The command `level=N` raises the level.
     pub fn reading(reads: u32) -> Self {
         Self { reads, ..Self::default() }
     }
@@ -99,8 +98,8 @@ impl Counter {
     }
 }
 
-/// An address that is free for both UDP and TCP. Each node gets a loopback address of its own, so
-/// that no other socket takes its port while it is closed.
+/// An address that is free for both UDP and TCP. Each node gets its own loopback address, so that no other socket takes
+/// its port while it is closed.
 pub fn free_address() -> SocketAddr {
     static NODES: AtomicU32 = AtomicU32::new(1);
     loop {
@@ -133,7 +132,7 @@ pub fn log() {
         .try_init();
 }
 
-/// A node of a test with its directory.
+/// A test node and its data directory.
 pub struct Node {
     pub dir: tempfile::TempDir,
     pub address: SocketAddr,
@@ -201,7 +200,7 @@ pub fn joiner(member: &Cluster) -> Node {
     Node { dir, address, cluster: None }
 }
 
-/// `count` nodes, all voters.
+/// Starts a cluster of `count` voters.
 pub fn cluster_of(count: usize, tune: impl Fn(&mut ClusterConfig)) -> Vec<Node> {
     let mut nodes = vec![founder(&tune)];
     for _ in 1..count {
@@ -239,7 +238,7 @@ pub fn write(cluster: &Cluster, command: &str) -> String {
     }
 }
 
-/// All rows of calls and of history.
+/// The call rows, once they match the CDR rows.
 pub fn rows(cluster: &Cluster) -> BTreeMap<String, String> {
     let text = |bytes: Vec<u8>| String::from_utf8(bytes).expect("text");
     let rows = cluster.rows();

@@ -1,4 +1,4 @@
-//! A deserializer that invents values, and notes which types it was asked for.
+//! A deserializer that generates synthetic values, and records which types were requested.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,9 +8,9 @@ use serde::de::{
     Visitor,
 };
 
-/// Deeper than any of our types. A recursive type is made empty from here on.
+/// Deeper than any of our types. Beyond this depth, a recursive type is generated empty.
 const DEPTH_MAX: usize = 48;
-/// Written in a description for a part that was not examined.
+/// The placeholder for a part that has not been explored.
 const UNKNOWN: &str = "…";
 
 /// The fields of a Raft membership. openraft refuses a voter without a node, so the key in `nodes` repeats the voter.
@@ -18,13 +18,13 @@ const MEMBERSHIP: &[&str] = &["configs", "nodes"];
 
 type Variants = &'static [&'static str];
 
-/// An enum as far as it was seen.
+/// What has been traced of an enum so far.
 #[derive(Default)]
 struct Enum {
     names: Vec<&'static str>,
-    /// The contents of each variant by its number, once it was seen completely.
+    /// The shape of each fully traced variant, by index.
     shapes: BTreeMap<u32, String>,
-    /// Enums inside each variant, at any depth.
+    /// The enums nested in each variant, at any depth.
     inside: BTreeMap<u32, BTreeSet<&'static str>>,
 }
 
@@ -39,26 +39,26 @@ impl Enum {
 pub struct Trace {
     enums: BTreeMap<&'static str, Enum>,
     structs: BTreeMap<&'static str, String>,
-    /// Description of the value made last.
+    /// The shape of the last generated value.
     last: String,
     /// Variants under construction, outermost first.
     open: Vec<(&'static str, u32)>,
     depth: usize,
-    /// Rises with each number and text made, so that the parts of a value differ.
+    /// Incremented for each generated number and string, so that the parts of a value differ.
     made: u64,
     /// The next number repeats the last one. See [`MEMBERSHIP`].
     repeats: bool,
-    /// The fields of the struct that was begun last.
+    /// The fields of the most recently started struct.
     owner: Variants,
-    /// While a sample is made: the variant of the outermost enum.
+    /// The variant of the outermost enum, while a sample is being generated.
     sample: Option<u32>,
-    /// While a sample is made without any optional value.
+    /// Set while generating a sample with every option `None`.
     bare: bool,
-    /// True if the value made last could be written like an option without a value.
+    /// Whether the last generated value could encode the same as `None`.
     absent: bool,
 }
 
-/// The name that serde knows `T` by, which stays the same when the Rust type is renamed.
+/// The serde name of `T`, which stays the same when the Rust type is renamed.
 #[must_use]
 pub fn stored_name<T: DeserializeOwned>() -> String {
     let mut trace = Trace::default();
@@ -81,16 +81,15 @@ impl Trace {
         structs.chain(enums)
     }
 
-    /// A value of `T`, or one for each of its variants, named with `::Variant`. The values are
-    /// always the same.
+    /// A deterministic sample of `T`, or one per variant, named `::Variant`.
     pub fn samples<T: DeserializeOwned>(&mut self, what: &str) -> Vec<(String, T)> {
         self.explore::<T>(what);
         self.variants(what)
     }
 
-    /// The same values without anything optional, once [`Trace::samples`] has seen the type.
+    /// The same samples with every option `None`. Call [`Trace::samples`] for the type first.
     pub fn bare_samples<T: DeserializeOwned>(&mut self, what: &str) -> Vec<(String, T)> {
-        // Makes the type the last one again.
+        // Restores `last_shape` to this type.
         drop(self.make::<T>(what));
         self.bare = true;
         let samples = self.variants(what);
@@ -98,7 +97,7 @@ impl Trace {
         samples
     }
 
-    /// Makes values until every variant of every enum was seen.
+    /// Generates values until every variant of every enum has been traced.
     fn explore<T: DeserializeOwned>(&mut self, what: &str) {
         loop {
             let before = self.seen();
@@ -111,7 +110,7 @@ impl Trace {
         assert!(missing.is_empty(), "{what}: never made: {missing:#?}");
     }
 
-    /// A value for each variant of the type made last.
+    /// A value for each variant of the last generated type.
     fn variants<T: DeserializeOwned>(&mut self, what: &str) -> Vec<(String, T)> {
         let top = self.last.clone();
         let names = self.enums.get(top.as_str());
@@ -147,7 +146,7 @@ impl Trace {
         self.made - u64::from(std::mem::take(&mut self.repeats))
     }
 
-    /// The variant of an enum that is to be made next.
+    /// Chooses the enum variant to generate next.
     fn choose(&mut self, name: &'static str, variants: Variants) -> u32 {
         for (outer, at) in &self.open {
             let outer = self.enums.get_mut(outer).expect("noted when it was opened");
@@ -175,7 +174,7 @@ impl Trace {
             let part = |at: &u32| inside(at).any(|inner| !self.enums[inner].is_whole());
             let deep = self.open.iter().any(|(outer, _)| *outer == name);
             let parts = || all.clone().filter(part);
-            // Inside the others, the enum itself is chosen again, and that ends with a leaf.
+            // Prefer a leaf. Any other variant contains the enum itself, and that recursion ends at a leaf.
             let next = parts().find(leaf).or_else(|| parts().next());
             if let Some(at) = next.filter(|_| !deep) {
                 return at;
@@ -395,7 +394,7 @@ impl<'de> Deserializer<'de> for Maker<'_> {
     }
 }
 
-/// The fields of a struct or variant, each in a line that begins with a dot.
+/// The fields of a struct or variant, one per line, each prefixed with a dot.
 fn named(fields: Variants, parts: &[String]) -> String {
     let fields = fields.iter().zip(parts);
     let fields: Vec<String> = fields.map(|(name, shape)| format!(".{name}: {shape}")).collect();
@@ -417,7 +416,7 @@ fn tuple(parts: &[String]) -> String {
     }
 }
 
-/// The parts of a sequence, map or struct, made one after the other.
+/// Generates the parts of a sequence, map or struct in order.
 struct Parts<'a> {
     trace: &'a mut Trace,
     left: usize,
@@ -477,7 +476,7 @@ impl<'de> MapAccess<'de> for Parts<'_> {
     }
 }
 
-/// A variant by its number.
+/// A variant, by index.
 struct Variant<'a>(&'a mut Trace, u32);
 
 impl<'de, 'a> EnumAccess<'de> for Variant<'a> {

@@ -1,13 +1,12 @@
-//! Descriptions of encodings: the form of logs, rows and messages of running clusters.
+//! Frozen encodings: the formats of the logs, rows and messages of running clusters.
 //!
-//! Types are described by asking serde for values of them (see `explore`): every field and every
-//! variant with its type, through all nested types, and the bytes of one value for each variant.
-//! The descriptions are lines of a file in the sources, one file for each feature level. The rules
-//! for a record that was written by a program somebody has:
+//! A type is described by deserializing synthetic values of it (see `explore`): every field and variant with its type,
+//! recursively, and the bytes of one sample per variant. The descriptions are checked in as one listing per feature
+//! level. The rules for any record that a released version may have written:
 //!
 //! - Its fields and variants keep their names and types.
-//! - A new field may be absent, and is left out while it has its default. Then a value written
-//!   before is read, and written again with the same bytes: nodes compare hashes of them.
+//! - A new field is optional, and is omitted while it has its default. An older value then round-trips to the same
+//!   bytes, which matters because nodes compare hashes of them.
 //! - Every addition belongs to the open feature level. The files of sealed levels ([`releases`]) are never written.
 //!
 //! This does not check the meaning of values, nor which version may write them.
@@ -23,15 +22,15 @@ pub use explore::stored_name;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// The first line of a file: the version of the programs that it describes.
+/// A listing's first line, with the version that it describes.
 const PROGRAM: &str = concat!("program ", env!("CARGO_PKG_VERSION"));
-/// The beginning of a line with the bytes of a value.
+/// The prefix of a line that holds a sample's bytes.
 const BYTES: &str = "bytes ";
 
-/// Reads a value and writes it again. `None` if it cannot be read.
+/// Decodes a value and re-encodes it. `None` if it cannot be decoded.
 type Rewrite = Box<dyn Fn(&[u8]) -> Option<Vec<u8>>>;
 
-/// The encodings of some types, a line for each field, variant and sample.
+/// The encodings of a set of types, with one line per field, variant and sample.
 #[derive(Default)]
 pub struct Listing {
     trace: Trace,
@@ -40,10 +39,10 @@ pub struct Listing {
 }
 
 impl Listing {
-    /// Adds `T` with all nested types, and the bytes of a value of `T` or of each of its variants.
+    /// Adds `T` with all nested types, and a sample of `T` or of each of its variants.
     ///
     /// # Panics
-    /// `T` cannot be read back from its bytes, or one of its variants is never made.
+    /// `T` does not round-trip, or one of its variants is never generated.
     #[must_use]
     pub fn of<T: Serialize + DeserializeOwned + 'static>(
         mut self,
@@ -71,11 +70,11 @@ impl Listing {
         self
     }
 
-    /// The same for a type that is written without the names of its fields. It has so many `parts`: fields and
-    /// variants, those of nested types included.
+    /// Like [`Listing::with_type`], for a type that is encoded without field names. `parts` is its number of fields and
+    /// variants, including those of nested types.
     ///
     /// # Panics
-    /// As [`Listing::of`], or `T` has gained a field.
+    /// As [`Listing::with_type`], or `T` has gained a field.
     #[must_use]
     pub fn in_order<T: Serialize + DeserializeOwned + 'static>(
         self,
@@ -99,12 +98,11 @@ impl Listing {
         shapes.chain(self.samples.iter().cloned()).collect()
     }
 
-    /// Compares the description with the files in `folder`, one for each level up to `level`. A file
-    /// holds only what its level adds.
+    /// Compares the description with the files in `dir`, one for each level up to `level`. A file holds only what its
+    /// level adds.
     ///
     /// # Panics
-    /// Older programs and this one would not understand each other, or something has to be
-    /// recorded. The message says what to do.
+    /// This version is incompatible with older ones, or an addition has not been recorded. The message says what to do.
     pub fn check(&self, folder: &Path, level: u32) {
         self.check_or_record(folder, level, releases::is_recording());
     }
@@ -143,7 +141,7 @@ impl Listing {
         );
     }
 
-    /// Panics if something recorded is not read any more, or written in another way.
+    /// Panics if a recorded type or sample is no longer decoded, or is encoded differently.
     fn compare(&self, file: &Path, kept: &BTreeSet<String>) {
         let file = file.display();
         let lines = self.lines();
@@ -175,7 +173,7 @@ impl Listing {
     }
 }
 
-/// The names in the listings of `folder` that need a declared level, each with the level that first lists it: every
+/// The names in the listings in `dir` that need a declared level, each with the level that first lists it: every
 /// variant, and the fields that level `fields_from` or a later one adds to an older type.
 pub fn recorded_levels(folder: &Path, fields_from: u32) -> BTreeMap<String, u32> {
     let (mut owners, mut names) = (BTreeMap::new(), BTreeMap::new());

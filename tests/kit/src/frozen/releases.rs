@@ -8,7 +8,7 @@ use serde::Deserialize;
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Release {
-    /// The version that its programs print.
+    /// The version that its binaries report.
     pub version: String,
     /// The full commit hash.
     pub commit: String,
@@ -36,7 +36,7 @@ pub fn sealed_level() -> u32 {
     all().iter().map(|release| release.level).max().unwrap_or(0)
 }
 
-/// True if nothing of `level` may be recorded any more.
+/// Whether `level` is closed to further recording.
 pub fn is_sealed(level: u32) -> bool {
     level <= sealed_level()
 }

@@ -1,4 +1,4 @@
-//! Tests with JSON, which writes names as well.
+//! These tests use JSON, which is also self-describing.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -45,7 +45,7 @@ mod first {
 fn new_field_of_a_record_without_names_is_noticed() {
     let encode = |value: &first::Inner| serde_json::to_vec(value).expect("plain values");
     let decode = |bytes: &[u8]| serde_json::from_slice(bytes).ok();
-    // Its three fields and the content of `Id` are four.
+    // Its three fields plus the inner value of `Id` make four.
     drop(Listing::default().in_order("Inner", 3, encode, decode));
 }
 
@@ -74,7 +74,7 @@ Top::One(Inner)";
     assert_eq!(variants, ["Top::Many", "Top::Nothing", "Top::One"]);
 }
 
-/// The record as it was recorded, and the same record after several changes.
+/// A baseline row type and several modified versions of it.
 mod row {
     use super::*;
 
@@ -135,7 +135,7 @@ mod stage {
     }
 }
 
-/// The complaint about a program with `B` where `A` was recorded.
+/// The panic message, if any, from comparing `B` against a listing recorded from `A`.
 fn complaint<A, B>() -> Option<String>
 where
     A: Serialize + DeserializeOwned + 'static,

@@ -1,4 +1,4 @@
-//! The codecs of the phones. G.711 and G.722 are by other hands than the engine's own.
+//! Codecs for simulated phones. G.711 and G.722 use implementations independent of the media engine's.
 
 use audio_codec::g722::{G722Decoder, G722Encoder};
 use audio_codec::pcma::{PcmaDecoder, PcmaEncoder};
@@ -9,9 +9,9 @@ use strowger_media::Codec;
 
 use super::voice::RATE;
 
-/// Makes and reads the packets of a phone.
+/// Encodes and decodes a phone's RTP payloads.
 pub enum Coder {
-    /// Codecs with a fixed number of samples in each byte.
+    /// A codec with a fixed number of samples per byte.
     Even(Box<dyn Encoder>, Box<dyn Decoder>),
     Opus(opus::Encoder, opus::Decoder),
 }
@@ -32,7 +32,7 @@ impl Coder {
         }
     }
 
-    /// Samples a second that it wants.
+    /// The codec's input sample rate, in Hz.
     pub fn rate(codec: Codec) -> u64 {
         if codec == Codec::G722 { 2 * RATE } else { RATE }
     }
@@ -49,14 +49,14 @@ impl Coder {
         }
     }
 
-    /// The sound of a packet, 8,000 samples a second.
+    /// Decodes a payload to 8 kHz PCM.
     pub fn decode(&mut self, payload: &[u8]) -> Vec<i16> {
         let mut samples = vec![0; 960];
         let (count, every) = match self {
             Self::Even(_, decoder) => {
                 let count = decoder.decode_into(payload, &mut samples);
                 let count = count.expect("has room");
-                // All that is said lies below 4 kHz, so every other sample of G.722 is enough.
+                // Test signals are below 4 kHz, so G.722 can be decimated without filtering.
                 (count, count / payload.len())
             }
             Self::Opus(_, decoder) => {

@@ -1,4 +1,4 @@
-//! The sound of simulated phones: what they say, and how they encode it.
+//! Audio sources and codecs for simulated phones.
 
 pub mod coder;
 pub mod voice;

@@ -1,20 +1,20 @@
-//! The sound that phones send, and the clocks by which they send it.
+//! Audio sources and sample clocks of simulated phones.
 
 use std::f64::consts::TAU;
 use std::sync::Arc;
 
 use strowger_media::Clip;
 
-/// Samples a second of everything that is measured.
+/// The sample rate of all measurements, in Hz.
 pub const RATE: u64 = 8_000;
-/// How long a sample lasts.
+/// The duration of one sample.
 pub const SAMPLE_NS: u64 = 1_000_000_000 / RATE;
-/// Samples of a packet, 20 ms.
+/// Samples per 20 ms packet.
 pub const PACKET: u64 = 160;
-/// The largest sample of a tone, −12 dB of full scale.
+/// Peak amplitude of a tone: −12 dBFS.
 pub const TONE: f64 = 8_000.0;
 
-/// Announcements that are shipped with the exchange, one after the other.
+/// Some of the built-in prompts, concatenated.
 pub fn announcements() -> Arc<[i16]> {
     let files: [&[u8]; 4] = [
         include_bytes!("../../../../node/sounds/en/closed.wav"),
@@ -26,7 +26,7 @@ pub fn announcements() -> Arc<[i16]> {
     clips.iter().flat_map(Clip::pcm).copied().collect()
 }
 
-/// The sound that a phone sends without end.
+/// The audio that a phone sends in an endless loop.
 pub enum Says {
     /// A frequency in hertz.
     Tone(u16),
@@ -35,18 +35,18 @@ pub enum Says {
 }
 
 impl Says {
-    /// The sample at a place, for a phone that has `rate` of them a second.
+    /// The sample at `index`, at a sample rate of `rate` Hz.
     pub fn sample(&self, place: u64, rate: u64) -> i16 {
         match self {
             Self::Tone(hz) => {
-                // Whole periods are left out, so that the phase is exact after any time.
+                // Reduce modulo whole periods, so that the phase stays exact on long runs.
                 let phase = place * u64::from(*hz) % rate;
                 ((TAU * phase as f64 / rate as f64).sin() * TONE) as i16
             }
             Self::Speech(sound) => {
                 let at = |place: u64| i32::from(sound[place as usize % sound.len()]);
                 let before = place * RATE / rate;
-                // A phone with twice as many samples has one between each two.
+                // Interpolate linearly when upsampling to 16 kHz.
                 let after = (place * RATE).div_ceil(rate);
                 ((at(before) + at(after)) / 2) as i16
             }
@@ -55,7 +55,7 @@ impl Says {
     }
 }
 
-/// When a phone sends its sound, in nanoseconds of the simulation.
+/// A phone's sample clock, in nanoseconds of simulated time.
 #[derive(Clone, Copy)]
 pub struct Clock {
     first_ns: u64,
@@ -63,10 +63,10 @@ pub struct Clock {
 }
 
 impl Clock {
-    /// A clock that is fast by so many millionths.
+    /// A clock that runs fast by `drift_ppm` parts per million.
     pub fn new(first_ns: u64, fast: i64) -> Self {
         let packet_ns = PACKET * SAMPLE_NS;
-        // A millionth of a packet is 20 ns.
+        // 1 ppm of a packet is 20 ns.
         let packet_ns = packet_ns.saturating_add_signed(-20 * fast);
         Self { first_ns, packet_ns }
     }
@@ -76,7 +76,7 @@ impl Clock {
         self.first_ns + sample * self.packet_ns / PACKET
     }
 
-    /// Samples whose time has come.
+    /// The number of samples due by `time_ns`.
     pub fn samples_at(&self, time_ns: u64) -> u64 {
         time_ns.saturating_sub(self.first_ns) * PACKET / self.packet_ns
     }

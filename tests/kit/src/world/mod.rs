@@ -1,8 +1,8 @@
-//! The exchange in memory: a machine over rows in a map, a site, and an owner that
-//! does what `reconcile_plan` says and reports what phones did.
+//! An in-memory PBX: the state machine, a site, and a simulated call owner that executes `reconcile_plan` and reports
+//! the phones' responses.
 //!
-//! Every proposal passes the encoded form, every entry is kept so that it can be
-//! replayed, and the invariants of the state are checked after each.
+//! Every proposal goes through the wire encoding, every entry is logged for replay, and state invariants are checked
+//! after each entry.
 
 pub mod observed;
 pub mod reference;
@@ -38,21 +38,21 @@ use self::reference::Before;
 use crate::rows::Copy;
 pub use crate::site::*;
 
-/// When every test begins, ms since 1970.
+/// The start time of every test, in Unix ms.
 pub const BEGIN: u64 = 1_790_000_000_000;
 
 /// A phone's reaction to an INVITE.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phone {
-    /// Rings until somebody acts.
+    /// Rings until the test acts.
     Rings,
-    /// Answers at once.
+    /// Answers immediately.
     Answers,
-    /// Refuses with this status.
+    /// Rejects with this status.
     Refuses(u16),
-    /// Says nothing at all.
+    /// Never responds.
     Silent,
-    /// Rings, and answers at the moment it is told to stop. Its leg lasts until somebody ends it.
+    /// Rings, then sends a 200 that crosses the CANCEL. Its leg stays live until the test ends it.
     Crosses,
 }
 
@@ -67,8 +67,8 @@ pub fn flow(node: u64, port: u16) -> FlowRef {
     }
 }
 
-/// A caller with a proven extension, one over a trunk (`via-NAME`, or a number with `+`), one
-/// who only claims a number (`claims +…`), or an anonymous one.
+/// Builds a caller from `from`: an authenticated extension, a trunk caller (`via-NAME` or a `+` number), an unverified
+/// number (`claims +…`), or otherwise a guest.
 pub fn caller(from: &str) -> Caller {
     let known = site().extensions.contains_key(&Extension::from(from));
     let outside = from.starts_with('+').then(|| TrunkName::from("out"));
@@ -83,32 +83,31 @@ pub fn caller(from: &str) -> Caller {
     }
 }
 
-/// The whole test exchange.
+/// The simulated PBX and its environment.
 pub struct World {
     pub copy: Copy,
     pub now: u64,
     pub index: u64,
     sequence: u64,
-    /// Every entry, to replay.
+    /// Every entry, for replay.
     pub log: Vec<(EntryMeta, Vec<Proposal>)>,
-    /// The legs as the owner of each call sees them.
+    /// Each call's legs, as observed by its owner.
     pub seen: BTreeMap<CallId, CallObserved>,
-    /// Reactions of phones, by contact URI; all others ring.
+    /// Phone behaviour by contact URI; unlisted phones ring.
     pub phones: BTreeMap<String, Phone>,
     /// Calls that arrived, in order.
     pub arrived: Vec<CallId>,
-    /// Calls of proven callers refused at once: those leave a record.
+    /// Authenticated calls rejected on arrival; each leaves a CDR.
     pub refused: usize,
-    /// The state checks itself after every so many entries; 0 = neither it nor the
-    /// reference looks.
+    /// Check invariants every this many entries; 0 disables both them and the reference dispatcher.
     pub check_every: u64,
-    /// Offers made, each compared with the reference.
+    /// The number of offers checked against the reference dispatcher.
     pub assigned: usize,
-    /// The INVITE of an unanswered caller is stored, so that another node can go on with the call.
+    /// Whether an unanswered caller's INVITE is checkpointed, so that another node can take over the call.
     pub keeps_invites: bool,
-    /// The announcement to agents goes on until a test ends it.
+    /// Whether the agent whisper keeps playing until the test ends it.
     pub whispers_last: bool,
-    /// What each answered leg was hearing when the exchange sent its BYE.
+    /// The audio playing on each answered leg when the PBX sent its BYE.
     pub heard_before_bye: BTreeMap<LegId, Audio>,
 }
 
@@ -119,8 +118,8 @@ impl Default for World {
 }
 
 impl World {
-    /// Does the same thing many times. The state is checked at the end and not after each entry,
-    /// which takes the longer the more there is in it.
+    /// Runs `work` with one invariant check at the end instead of one per entry, since the check's cost grows with the
+    /// state.
     pub fn in_bulk(&mut self, work: impl FnOnce(&mut Self)) {
         let check_every = std::mem::replace(&mut self.check_every, 0);
         work(self);
@@ -128,7 +127,7 @@ impl World {
         assert_eq!(self.state(State::check_invariants), Vec::<String>::new());
     }
 
-    /// Nothing yet.
+    /// A world without nodes or a site.
     pub fn empty() -> Self {
         Self {
             copy: Copy::new(),
@@ -148,7 +147,7 @@ impl World {
         }
     }
 
-    /// Three nodes up and the site in force, nobody registered or signed in.
+    /// Three nodes up and the default site applied, with no registrations or signed-in agents.
     pub fn new() -> Self {
         Self::with_site(site())
     }
@@ -174,8 +173,8 @@ impl World {
         world
     }
 
-    /// As [`World::new`], phones registered at 1001 to 1004 and these agents signed in,
-    /// the first one idle longest.
+    /// As [`World::new`], with phones registered at 1001 to 1004 and `agents` signed in. The first has been idle
+    /// longest.
     pub fn at_work(agents: &[&str]) -> Self {
         let mut world = Self::new();
         for extension in ["1001", "1002", "1003", "1004"] {
@@ -192,7 +191,7 @@ impl World {
         look(&self.copy.state.read())
     }
 
-    /// Commits these commands as one entry; their replies.
+    /// Commits these commands as one entry, and returns their replies.
     pub fn propose_all(&mut self, commands: &[Command]) -> Vec<Reply> {
         let batch: Vec<Proposal> = commands
             .iter()
@@ -255,7 +254,7 @@ impl World {
         self.propose(Command::NodeDown { node: NodeId(node), incarnation })
     }
 
-    /// An address turns out not to be one of these nodes' machines.
+    /// Reports that `address` cannot be configured on the hosts of `nodes`.
     pub fn bar(&mut self, address: IpAddr, nodes: &[u64]) {
         for node in nodes {
             let node = NodeId(*node);
@@ -264,7 +263,7 @@ impl World {
         }
     }
 
-    /// The legs that a node has seen are lost with it.
+    /// A node's observed leg state is lost when it goes down.
     fn forget_what_it_saw(&mut self, node: u64) {
         let own: Vec<CallId> = self.state(|state| {
             let own = state.calls_of(NodeId(node));
@@ -313,12 +312,12 @@ impl World {
         self.act(Action::SignIn { agent: AgentId::from(agent), extension: None })
     }
 
-    /// An INVITE from `from` to `to` at a service address; the machine's answer.
+    /// Proposes an INVITE from `from` to `to` at a service address, and returns the reply.
     pub fn invite_at(&mut self, at: u8, from: &str, to: &str) -> Reply {
         self.invite(at, from, to, None)
     }
 
-    /// The same for an INVITE that may name a leg whose place the caller wants.
+    /// As [`World::invite_at`], with an optional Replaces target.
     pub fn invite(&mut self, at: u8, from: &str, to: &str, replaces: Option<OtherLeg>) -> Reply {
         let row = self.state(|state| state.addresses.get(&address(at)).cloned());
         let row = row.expect("the address is in the site");
@@ -350,8 +349,7 @@ impl World {
         reply
     }
 
-    /// As [`World::invite_at`] at the first address. The call is admitted and its owner takes the
-    /// first steps.
+    /// As [`World::invite_at`] at the first address. Asserts that the call is admitted, and runs its owner until idle.
     pub fn call(&mut self, from: &str, to: &str) -> CallId {
         let reply = self.invite_at(1, from, to);
         let Reply::Call { call, .. } = reply else {
@@ -361,7 +359,7 @@ impl World {
         call
     }
 
-    /// Time passes; the leader ticks whenever something is due, the owners keep up.
+    /// Advances the clock, ticking at each deadline and running the call owners in between.
     pub fn advance(&mut self, ms: u64) {
         let end = self.now + ms;
         while let Some(due) = self.state(State::next_deadline).filter(|due| due.0 <= end) {
@@ -400,7 +398,7 @@ impl World {
         self.offered_to_all(call).into_iter().next()
     }
 
-    /// The agents a call is offered to, in the order they were asked.
+    /// The agents a call is offered to, in offer order.
     pub fn offered_to_all(&self, call: CallId) -> Vec<String> {
         let offers = self.row(call).visit.map(|visit| visit.offers);
         let offers = offers.into_iter().flatten();
@@ -419,12 +417,12 @@ impl World {
         row.map(|row| row.tally).unwrap_or_default()
     }
 
-    /// Tallies of a subject by the beginning of their quarters.
+    /// A subject's counters, keyed by the start of each 15-minute interval.
     pub fn quarters(&self, subject: &Subject) -> Vec<(u64, StatsCounters)> {
         self.by_quarter(Table::Interval, subject)
     }
 
-    /// The same with the outcomes of calls.
+    /// A subject's outcome counts per interval.
     pub fn outcomes(&self, subject: &Subject) -> Vec<(u64, OutcomeCounters)> {
         self.by_quarter(Table::IntervalOutcome, subject)
     }
@@ -443,7 +441,7 @@ impl World {
         rows.map(|row| row.expect("a record of this version")).collect()
     }
 
-    /// The only record of a call.
+    /// The CDR of a call, which must have exactly one.
     pub fn cdr(&self, call: CallId) -> CdrRow {
         let mut all = self.cdrs().into_iter().filter(|cdr| cdr.call == call);
         let cdr = all.next().expect("the call has ended and left a record");
@@ -457,7 +455,7 @@ impl World {
         rows.map(|row| row.expect("an event of this version")).collect()
     }
 
-    /// The leg with this role that was made last.
+    /// The newest leg whose role matches `predicate`.
     pub fn leg(&self, call: CallId, wanted: impl Fn(&LegRole) -> bool) -> LegRow {
         let row = self.row(call);
         let found = row.legs.into_iter().rev().find(|leg| wanted(&leg.role));
@@ -472,7 +470,7 @@ impl World {
         self.leg(call, |role| *role != LegRole::Caller).id
     }
 
-    /// The live leg rung at this contact.
+    /// The live leg to this contact.
     pub fn leg_at(&self, call: CallId, contact: &str) -> LegId {
         let row = self.row(call);
         let found =
@@ -480,39 +478,39 @@ impl World {
         found.expect("the contact is rung").id
     }
 
-    /// Reports what was seen of a call.
+    /// Reports observations under the call's current epoch.
     pub fn observe(&mut self, call: CallId, observations: Vec<Observation>) -> Reply {
         let epoch = self.state(|state| state.calls.get(&call).map_or(0, |row| row.epoch));
         self.observe_under(call, epoch, observations)
     }
 
-    /// As [`World::observe`], under an epoch of the past.
+    /// As [`World::observe`], under a given epoch, which may be stale.
     pub fn observe_under(&mut self, call: CallId, epoch: u32, observations: Vec<Observation>) -> Reply {
         self.propose(Command::CallObserved { call, epoch, observations })
     }
 
-    /// A rung phone answers, and the owner carries on.
+    /// The far end answers `leg`; then the owners run until idle.
     pub fn answers(&mut self, call: CallId, leg: LegId) {
         self.set_phase(call, leg, LegPhase::Proposed);
         self.observe(call, vec![answered(leg)]);
         self.run();
     }
 
-    /// A far end ends its leg, and the owner carries on.
+    /// The far end hangs up or rejects `leg`; then the owners run until idle.
     pub fn ends(&mut self, call: CallId, leg: LegId, cause: Cause) {
         self.set_phase(call, leg, LegPhase::Gone);
         self.observe(call, vec![ended(leg, cause)]);
         self.run();
     }
 
-    /// The caller leaves: CANCEL or BYE.
+    /// The caller sends CANCEL or BYE.
     pub fn leaves(&mut self, call: CallId) {
         let leg = self.leg(call, |role| *role == LegRole::Caller);
         let cause = if leg.answered_at.is_some() { Cause::NORMAL } else { Cause::CANCELLED };
         self.ends(call, leg.id, cause);
     }
 
-    /// The agent of the offer under way answers.
+    /// The agent answers the pending offer.
     pub fn agent_answers(&mut self, call: CallId) {
         let leg = self.far_leg(call);
         self.answers(call, leg);
@@ -523,7 +521,7 @@ impl World {
         seen.legs.entry(leg).or_default().phase = phase;
     }
 
-    /// Wakes the owners of everything that was woken, until nothing is left to do.
+    /// Reconciles woken calls until no wake-ups remain.
     pub fn run(&mut self) {
         for _ in 0..10_000 {
             let woken: BTreeSet<CallId> = self
@@ -546,7 +544,7 @@ impl World {
         panic!("the owners never come to rest");
     }
 
-    /// Looks at every call, woken or not, until nothing is left to do.
+    /// Reconciles every call, woken or not, until none makes progress.
     pub fn reconcile(&mut self) {
         for _ in 0..10_000 {
             self.copy.wakes.take();
@@ -563,14 +561,13 @@ impl World {
         panic!("the owners never come to rest");
     }
 
-    /// Carries out the reconcile plan of one call until nothing is left to do; true if there was
-    /// anything.
+    /// Executes one call's reconcile plan until it is empty. Returns whether there were any effects.
     pub fn step(&mut self, call: CallId) -> bool {
         for round in 0..1_000 {
             let row = self.state(|state| state.calls.get(&call).cloned());
             let state = self.copy.state.read();
             let seen = self.seen.entry(call).or_default();
-            // The call that a leg has joined looks after it.
+            // A leg that has joined another call is reconciled there.
             let is_here = |leg: &LegId| state.joined_call(*leg).is_none_or(|other| other == call);
             seen.legs.retain(|leg, _| is_here(leg));
             drop(state);

@@ -1,4 +1,4 @@
-//! The reports of phones and trunks that a call gets.
+//! Constructors for the observations that phones and trunks cause.
 
 use strowger_model::call::{Cause, Codec};
 use strowger_model::command::Observation;
@@ -26,7 +26,7 @@ pub fn ended(leg: LegId, cause: Cause) -> Observation {
     }
 }
 
-/// One address of a trunk's host has refused the call, and the host has others.
+/// One address of a trunk's host has rejected the call with 503, and others remain to be tried.
 pub fn refused_by_one_address(leg: LegId) -> Observation {
     Observation::LegEnded {
         leg,
@@ -38,13 +38,13 @@ pub fn refused_by_one_address(leg: LegId) -> Observation {
     }
 }
 
-/// The far end has said nothing, and its host has no other address.
+/// The far end has not responded, and its host has no other address.
 pub fn says_nothing(leg: LegId) -> Observation {
     let other_than = None;
     Observation::LegSilent { leg, other_than }
 }
 
-/// A phone does not answer and names these numbers instead, best first.
+/// A phone redirects the call (302) to these numbers, most preferred first.
 pub fn forwards(leg: LegId, to: &[&str]) -> Observation {
     Observation::LegEnded {
         leg,

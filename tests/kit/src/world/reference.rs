@@ -1,8 +1,8 @@
-//! The dispatcher a second time, written in a slow and plain way, from rows and site alone: which
-//! agent may be offered which caller, and in which order. The offers of each entry are compared
-//! with it in the order they were made. Afterwards nobody may wait who could have been served.
+//! A slow, straightforward reference dispatcher, which derives from the rows and the site alone which agent may be
+//! offered which caller, and in what order. Each entry's offers are checked against it in the order they were made, and
+//! afterwards no caller may be waiting while an eligible agent is ready.
 //!
-//! It does not use the pools, turns or precedence that the state keeps.
+//! It does not use the pools or orderings that the state maintains.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -19,23 +19,23 @@ use strowger_state::State;
 
 type Key = (TenantId, AgentId);
 
-/// Facts from before an entry that the check needs.
+/// The state that the check needs from before an entry.
 pub struct Before {
-    /// Offers under way, with their agents.
+    /// The agents with a pending offer, by call.
     offers: BTreeMap<CallId, Vec<AgentId>>,
-    /// Callbacks, with what they are doing and their attempts.
+    /// Each callback's state and attempt count.
     callbacks: BTreeMap<CallId, (CallbackState, u32)>,
     last_offer: BTreeMap<Key, u64>,
-    /// Agents in wrap-up, with its end, ms.
+    /// Agents in wrap-up, with its deadline in ms.
     wrapping: BTreeMap<Key, u64>,
-    /// Agents whose answer came too late: the leg, and their counters.
+    /// Agents who answered too late, with their leg and counters.
     late: BTreeMap<Key, (LegId, Counted)>,
 }
 
-/// Offers missed in a row, calls answered, time talked in ms.
+/// Consecutive missed offers, answered calls, and talk time in ms.
 type Counted = (u32, u64, u64);
 
-/// A caller, or a callback, who wants an agent.
+/// A caller or callback waiting for an agent.
 #[derive(Clone, Copy)]
 struct Wants<'s> {
     id: CallId,
@@ -48,7 +48,7 @@ struct Wants<'s> {
     skill: &'s SkillRule,
     passed_over: &'s [SkippedAgent],
     preferred: Option<&'s AgentId>,
-    /// True while only the preferred agent will do.
+    /// True while only the preferred agent is eligible.
     waits_for_him: bool,
 }
 
@@ -91,9 +91,9 @@ impl<'s> Wants<'s> {
     }
 }
 
-/// An offer the entry made, or a callback it engaged an agent for.
+/// An offer made by the entry, or an agent that it reserved for a callback.
 struct Made<'s> {
-    /// Ids rise in the order things are made.
+    /// A leg or call ID. IDs are allocated in increasing order.
     at: u64,
     who: Wants<'s>,
     agent: Key,
@@ -126,8 +126,8 @@ impl Before {
         }
     }
 
-    /// Compares the state after an entry of one command with the rules, and returns how many offers
-    /// the entry made. The command may have ended wrap-up or pause of `freed`.
+    /// Checks the state after a single-command entry against the dispatch rules, and returns how many offers the entry
+    /// made. The command may have ended the wrap-up or pause of `freed`.
     pub fn check(&self, state: &State, freed: Option<&AgentId>) -> usize {
         let made = self.made(state);
         let now = state.meta.now.0;
@@ -157,7 +157,7 @@ impl Before {
             let rest = &made[n..];
             let spec = one.who.spec(state).expect("offered callers have a queue");
             let several = spec.strategy == Strategy::RingAll;
-            // Offers of ring-all to other agents of the same call are one choice.
+            // Ring-all offers of one call count as a single dispatch decision.
             let first = !several || n == 0 || made[n - 1].who.id != one.who.id;
             let then_free: Vec<&Key> = free.iter().chain(rest.iter().map(|one| &one.agent)).collect();
             assert!(
@@ -206,8 +206,8 @@ impl Before {
         made.len()
     }
 
-    /// An agent who answered too late stays at that call until the leg is over, and is then free at
-    /// once, with nothing counted. The record of the call exists before that.
+    /// An agent who answered too late stays reserved until the leg ends, and is then free immediately, with unchanged
+    /// counters. The call's CDR does not wait for that leg.
     fn late_answers_cost_nothing(&self, state: &State, freed: Option<&AgentId>) {
         for (agent, (leg, before)) in &self.late {
             let Some(row) = state.agents.get(agent) else {
@@ -222,7 +222,7 @@ impl Before {
                     row.activity
                 );
             }
-            // An agent who signs out, by command or code, begins anew.
+            // Signing out, by command or feature code, resets the counters.
             if freed != Some(&agent.1) && row.signed_in {
                 assert_eq!(counted(row), *before, "{} answered too late", agent.1);
             }
@@ -236,8 +236,8 @@ impl Before {
         }
     }
 
-    /// Customers are dialled only in their hours and one attempt at a time. Where the agent is rung
-    /// first, they are dialled only after the agent's answer.
+    /// Callbacks are dialled only within their hours, one attempt at a time. In agent-first mode, the customer is
+    /// dialled only after the agent answers.
     fn attempts(&self, state: &State) {
         for row in state.callbacks.values() {
             let calls = state.calls.values();
@@ -261,7 +261,7 @@ impl Before {
         }
     }
 
-    /// Offers made since, in the order they were made.
+    /// The assignments since this snapshot, in order.
     fn made<'s>(&self, state: &'s State) -> Vec<Made<'s>> {
         let mut made = Vec::new();
         for call in state.calls.values() {
@@ -304,7 +304,7 @@ impl Before {
         made
     }
 
-    /// The value by which the strategy orders agents; `None` if it has no order of its own here.
+    /// The key by which the strategy ranks agents, lowest first; `None` for a random order.
     fn turn(&self, state: &State, strategy: Strategy, agent: &Key) -> Option<(u64, u64)> {
         let row: &AgentRow = &state.agents[agent];
         let spec = state.site(&agent.0).and_then(|site| site.agents.get(&agent.1));
@@ -321,7 +321,7 @@ impl Before {
     }
 }
 
-/// Agents who answered when the caller had another agent or was gone, with a leg of each.
+/// Agents who answered after another agent had won or the caller had hung up, each with their leg.
 fn late_agents(state: &State, call: &CallRow) -> Vec<(Key, LegId)> {
     let taken = match call.stage {
         Stage::Bridged(Bridged { far }) => Some(far),
@@ -337,7 +337,7 @@ fn late_agents(state: &State, call: &CallRow) -> Vec<(Key, LegId)> {
             && call.agent.as_ref() != Some(agent)
         {
             let key = (call.tenant.clone(), agent.clone());
-            // An agent who was rung before the customer of a callback is talking, not late.
+            // The agent of an agent-first callback is talking, not late.
             let row = state.agents.get(&key);
             if row.is_some_and(|row| row.activity == AgentActivity::Offered(call.id)) {
                 late.push((key, leg.id));
@@ -351,7 +351,7 @@ fn counted(row: &AgentRow) -> Counted {
     (row.missed, row.calls, row.talk_ms)
 }
 
-/// Nobody has legs of two calls, and an agent with a leg is at that call.
+/// No agent has legs in two calls, and an agent's activity names the call of their leg.
 fn one_call_each(state: &State) {
     for call in state.calls.values() {
         for leg in call.legs.iter().filter(|leg| leg.is_live()) {
@@ -366,7 +366,7 @@ fn one_call_each(state: &State) {
     }
 }
 
-/// Callers are told how many callers and callbacks of their queue are served before them.
+/// A caller's position counts the callers and callbacks ahead of it in its queue.
 fn places(state: &State) {
     for call in state.calls.values().filter(|call| call.is_waiting()) {
         let own = Wants::caller(call);
@@ -384,13 +384,13 @@ fn places(state: &State) {
     }
 }
 
-/// True when customers of a queue may be called back at this time, by the intervals.
+/// Whether the queue's callback hours are open now.
 fn calls_back(state: &State, (tenant, queue): (&TenantId, &QueueName)) -> bool {
     let Some(spec) = site_of(state, tenant).queues.get(queue) else {
         return false;
     };
     let Some(rule) = &spec.treatment.callback else {
-        // Only callbacks from outage mode are not suspended there.
+        // Without a callback rule, only outage callbacks stay active.
         return true;
     };
     let Some(name) = &rule.hours else { return true };
@@ -411,16 +411,16 @@ fn site_of<'s>(state: &'s State, tenant: &TenantId) -> &'s Site {
     state.site(tenant).expect("the site is in force")
 }
 
-/// A caller who wants an agent.
+/// Whether the call is waiting for an offer.
 fn seeks(call: &CallRow) -> bool {
     let visit = call.visit.as_ref();
     let is_heard = call.silent_guest_leg().is_none();
     call.is_waiting() && is_heard && visit.is_some_and(|visit| visit.offers.is_empty() && visit.route_until.is_none())
 }
 
-/// True when an agent may serve a caller at all: by skills, queues, teams and steps.
+/// Whether the agent matches by skills, queues and teams, given the relaxation steps reached.
 fn serves(site: &Site, who: &Wants<'_>, spec: &QueueSpec, agent: &AgentSpec) -> bool {
-    // A callback keeps the steps of its caller, also when the site has fewer now.
+    // A callback keeps its caller's step, even if the queue now has fewer steps.
     let taken = &spec.relax[..who.step.min(spec.relax.len())];
     let mut rule = &spec.skills;
     let mut belongs = agent.queues.contains(who.queue);
@@ -433,12 +433,12 @@ fn serves(site: &Site, who: &Wants<'_>, spec: &QueueSpec, agent: &AgentSpec) -> 
     belongs && rule.matches(&agent.skills)
 }
 
-/// Signed in, not paused and with a phone.
+/// Signed in, not paused and reachable.
 fn at_work(state: &State, row: &AgentRow) -> bool {
     row.signed_in && row.paused.is_none() && state.agent_state(row) != AgentState::NoPhone
 }
 
-/// True when a free agent may be offered this caller or callback now.
+/// Whether a free agent may be offered this caller or callback now.
 fn may_serve(state: &State, agent: &Key, who: &Wants<'_>) -> bool {
     let site = site_of(state, who.tenant);
     let Some(spec) = who.spec(state) else {
@@ -476,8 +476,8 @@ fn may_serve(state: &State, agent: &Key, who: &Wants<'_>) -> bool {
     let Some(missed) = who.passed_over.iter().find(|one| one.agent == agent.1) else {
         return true;
     };
-    // An agent who missed a caller is asked again only when all others at work have missed that
-    // caller too.
+    // An agent who missed a caller is retried only after every other qualified on-duty agent has missed that caller
+    // too.
     let all_missed = site.agents.iter().all(|(id, spec_of)| {
         let row = state.agents.get(&(who.tenant.clone(), id.clone()));
         let counts = row.is_some_and(|row| at_work(state, row));

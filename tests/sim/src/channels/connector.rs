@@ -1,5 +1,5 @@
-//! The driver that the real connector actor runs. It follows the protocol of `node/background/src/channels`, without sockets: commit
-//! before acknowledging, and claim, send, settle.
+//! The driver that the real connector actor runs. It follows the protocol of `node/background/src/channels` without
+//! sockets: commit before acknowledging, and claim, send, settle.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,12 +16,12 @@ use tokio::time::sleep;
 use crate::node::Lived;
 use crate::site::tenant;
 
-/// The interval of polls and retries.
+/// Poll and retry interval.
 const POLL: Duration = Duration::from_millis(500);
 /// Shorter than the daemon's, so that a freeze can outlast it and two connectors overlap.
 const CLAIM_LEASE_MS: u64 = 10_000;
 
-/// The driver of one incarnation.
+/// Creates the driver for one incarnation.
 pub fn driver(lived: Lived) -> Driver {
     Arc::new(move |(_, account)| {
         let lived = lived.clone();
@@ -97,7 +97,7 @@ impl Connection {
         read::message(&world.nodes.get(&self.lived.node)?.disk, id)?.content.envelope.cc.pop()
     }
 
-    /// Every other SMS is long. The receipt of its first part may arrive before the last one is sent.
+    /// Every other SMS is multipart. The receipt for its first part may arrive before the last part is sent.
     async fn send_leading_part(&self, id: MessageId) -> Option<()> {
         let has_level = self.lived.with(|life| life.state.read().has_level(3))?;
         if !has_level || self.account.medium() != Medium::Sms || id.seq.is_multiple_of(2) {
@@ -142,7 +142,7 @@ impl Connection {
         }
     }
 
-    /// Sleeps, and then for as long as the node is frozen.
+    /// Sleeps for `duration`, then until the node is thawed.
     async fn pause(&self, duration: Duration) {
         sleep(duration).await;
         while self.is_frozen() {

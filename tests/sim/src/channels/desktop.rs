@@ -1,4 +1,4 @@
-//! What agents and supervisors do with conversations. They see one node's rows, which may be stale.
+//! Agent and supervisor actions on conversations, based on one node's rows, which may be stale.
 
 use strowger_model::command::{self, Command};
 use strowger_model::conversation::{
@@ -15,7 +15,7 @@ use crate::customers::site;
 use crate::operators::act;
 use crate::world::World;
 
-/// The next action. After the faults, agents only work off their inboxes.
+/// Chooses the next action. After the faults stop, agents only drain their inboxes.
 pub(super) fn choose(world: &mut World, node: u64, state: &State) -> Option<Command> {
     let away = state.agents.values().find(|row| row.signed_in && row.inbox.away);
     if let Some(row) = away.filter(|_| world.chance.once_in(300)) {
@@ -44,7 +44,7 @@ fn handle(world: &mut World, node: u64, state: &State, row: &ConversationRow) ->
         _ if !row.is_active() => Action::Accept,
         0..5 => Action::ToQueue("all".into()),
         5..25 => Action::Draft(MessageContent::text(text)),
-        // Inline uploads go on at level 3, like one that was under way when it was raised.
+        // Inline uploads continue at level 3, like one that was in progress when the level was raised.
         25..34 if state.has_level(3) => return upload_file(world, node, row, &text),
         25..35 => return Some(upload_inline(row, text)),
         35..55 if state.has_level(3) && !row.is_live_chat() => hand_off(world, state, row)?,
@@ -59,7 +59,7 @@ fn handle(world: &mut World, node: u64, state: &State, row: &ConversationRow) ->
     Some(Change::Act { id: row.id, agent: Some(agent), action })
 }
 
-/// Some e-mails have a quotation and a recipient in copy.
+/// Some e-mail replies have a quotation and a Cc recipient.
 fn reply(world: &mut World, state: &State, row: &ConversationRow, text: &str) -> MessageContent {
     let mut content = MessageContent::text(text);
     if state.has_level(3) && row.medium() == Medium::Email && world.chance.once_in(500) {

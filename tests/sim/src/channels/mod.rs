@@ -19,7 +19,7 @@ use crate::world::{Event, Sim, World};
 
 /// The feature level of conversations and predictive pacing.
 pub const LEVEL: u32 = 2;
-/// The site has one account for each.
+/// The site has one account per medium.
 const MEDIA: [Medium; 4] = [Medium::Chat, Medium::Email, Medium::Sms, Medium::Connector];
 /// The longest interval between two steps, ms.
 const STEP_MS_MAX: u64 = 800;
@@ -38,7 +38,7 @@ pub fn extend(site: &mut Site) {
     }
 }
 
-/// One action of a customer, agent or supervisor. Schedules the next.
+/// Performs one customer, agent or supervisor action, and schedules the next.
 pub fn step(sim: &Sim) {
     {
         let mut world = sim.world();
@@ -48,7 +48,7 @@ pub fn step(sim: &Sim) {
     sim.propose_at_any_node(|world, _, state| presence::choose(world, state).map(command));
     sim.propose_at_any_node(|world, node, state| {
         if state.site(&tenant())?.accounts.is_empty() {
-            // The accounts have waited for the rolling upgrade.
+            // The accounts are added only once the rolling upgrade has completed.
             return state.has_level(LEVEL).then(|| change_site(world, state))?;
         }
         if !world.calm && world.chance.once_in(250) {

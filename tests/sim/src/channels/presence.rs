@@ -6,7 +6,7 @@ use strowger_state::State;
 
 use crate::world::World;
 
-/// Changes based on one node's rows, which may be stale. After the faults, everybody reconnects.
+/// Presence changes based on one node's rows, which may be stale. After the faults stop, all participants reconnect.
 pub(super) fn choose(world: &mut World, state: &State) -> Option<ConversationChange> {
     if !state.has_level(3) || !state.uses_chat() || !world.chance.once_in(300) {
         return None;

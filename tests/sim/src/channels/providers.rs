@@ -42,7 +42,8 @@ impl Providers {
 }
 
 impl World {
-    /// A customer writes. A chat message is returned, since the widget posts it to a node; others join the backlog.
+    /// Generates a customer message. A chat message is returned, since the widget posts it to a node; others join the
+    /// backlog.
     pub(super) fn customer_writes(&mut self, state: &State) -> Option<ConversationChange> {
         let (customer, medium) = (self.any_customer(), *self.chance.pick(&MEDIA)?);
         let text = self.providers.text(customer);
@@ -91,7 +92,7 @@ impl World {
     }
 }
 
-/// The address that agents put in copy.
+/// The address that agents add as Cc.
 pub(super) const COPIED: &str = "colleague@example.net";
 
 /// A customer's identity on a channel.

@@ -1,5 +1,5 @@
-//! Holds all rows about customers against each other: every call that ended with a customer is a contact, tasks and
-//! cases agree with the records of their calls, sums with the rows that they count, and standings with the rules.
+//! Cross-checks all customer rows: every ended call with a customer has an interaction, tasks and cases match their
+//! CDRs, summaries match the rows they count, and segments match the rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,20 +27,19 @@ use crate::disk::Disk;
 use crate::site::tenant;
 use crate::world::World;
 
-/// Interval at which the rows are held against each other during a run, ms.
+/// Audit interval during a run, in ms.
 pub const EVERY: u64 = 300_000;
-/// Interval at which the world looks whether it is time for that, ms.
+/// Interval at which `audit_if_due` is called, in ms.
 const LOOK: u64 = 1_000;
 
 impl World {
-    /// Holds the rows against each other, if it is time for that.
     pub fn audit_at_times(&mut self) {
         if self.now() % EVERY < LOOK {
             self.audit(false);
         }
     }
 
-    /// Holds all rows about customers against each other. When the run `is_over`, nothing may be owed any more.
+    /// Cross-checks all customer rows. If `is_final`, no work may be outstanding.
     pub fn audit(&mut self, is_over: bool) {
         let leader = self.agreement.leader.filter(|_| self.plan.customers > 0);
         let Some((leader, state)) = leader.zip(self.agreed_state()) else {
@@ -65,7 +64,7 @@ impl World {
         }
     }
 
-    /// True once agents have chosen all outcomes that they owe, all customers are sorted, and every undo has ended.
+    /// True once agents have submitted all required outcomes, segmentation is complete, and every undo has finished.
     pub fn is_work_done(&self, state: &State) -> bool {
         let leader = self.agreement.leader.filter(|_| self.plan.customers > 0);
         let Some(node) = leader.and_then(|leader| self.nodes.get(&leader)) else {
@@ -78,9 +77,9 @@ impl World {
     }
 }
 
-/// True for the key of a deadline that belongs to a call, and so should not outlast it.
+/// True for the key of a deadline that belongs to a call, and so must not outlive it.
 pub fn is_for_a_call(key: &[u8]) -> bool {
-    // The time comes first.
+    // The key starts with the due time.
     let deadline = key.get(8..).and_then(decode_row::<Deadline>);
     deadline.is_some_and(|deadline| match deadline {
         Deadline::Call(_)
@@ -119,7 +118,7 @@ pub fn is_for_a_call(key: &[u8]) -> bool {
     })
 }
 
-/// Everything that the rows say about customers and their calls.
+/// A snapshot of the customer and call rows.
 struct Accounts<'w> {
     disk: &'w Disk,
     state: &'w State,
@@ -169,8 +168,8 @@ impl<'w> Accounts<'w> {
         Ok(())
     }
 
-    /// Each record of a call with a customer is one contact, and says the same, unless the customer was not called. A
-    /// caller with the number of a customer is that customer.
+    /// Each CDR with a customer has exactly one matching interaction, unless the customer was never dialled. A caller
+    /// with a customer's number is identified as that customer.
     fn contacts(&self) -> Result<(), String> {
         let mut contacts: Vec<Interaction> = all(self.disk, Table::Interaction);
         contacts.retain(|contact| !matches!(contact.channel, Channel::Digital(_) | Channel::Visit));
@@ -182,7 +181,7 @@ impl<'w> Accounts<'w> {
                 if self.first_level > 1 || wanted.wait_ms != contact.wait_ms {
                     wanted.wait_ms = record.first_wait().map_or(0, |wait| wait.ms);
                 }
-                // Only the contact names a voicemail. If an agent answered first, it remains a call.
+                // Only the interaction references a voicemail. If an agent answered first, its channel remains a call.
                 wanted.message = contact.message;
                 if contact.message.is_some() && wanted.agent.is_none() {
                     wanted.channel = Channel::Message;
@@ -212,7 +211,7 @@ impl<'w> Accounts<'w> {
         Ok(())
     }
 
-    /// Each call in which a customer was dialled for a task is one of its attempts unless refunded, and ended as that says.
+    /// Each call dialled for a task is one of its attempts, unless refunded, and the attempt matches the CDR.
     fn attempts(&self) -> Result<(), String> {
         let mut noted = 0;
         for task in &self.tasks {
@@ -242,7 +241,7 @@ impl<'w> Accounts<'w> {
         Ok(())
     }
 
-    /// Tasks stand where they are looked for, and campaigns count them.
+    /// The task index and the campaign counters match the tasks.
     fn task_lists(&self) -> Result<(), String> {
         let wanted: BTreeSet<Vec<u8>> = self.tasks.iter().flat_map(keys::index_rows).collect();
         let found = self.disk.scan(Table::TaskIndex, &[], None, usize::MAX);
@@ -271,7 +270,7 @@ impl<'w> Accounts<'w> {
         Ok(())
     }
 
-    /// Each case has the call from which it came, and a call that was promised for it is made.
+    /// Each case references its originating call, and every promised callback is scheduled or made.
     fn cases(&self) -> Result<(), String> {
         for case in &self.cases {
             let id = case.id;
@@ -302,7 +301,7 @@ impl<'w> Accounts<'w> {
         Ok(())
     }
 
-    /// True if a task stands for the call that was promised, or somebody has made that call, or it was withdrawn.
+    /// True if the promised callback has a task, has been made, or was withdrawn.
     fn keeps_promise(&self, case: &Case) -> bool {
         let (tenant, content) = (tenant(), &case.content);
         let Some(at) = content.call_back.filter(|_| case.is_open()) else {
@@ -313,7 +312,7 @@ impl<'w> Accounts<'w> {
         let main = customer.and_then(|one| one.profile.numbers.first().copied());
         let refuses = |number: E164| read_opt_out(self.disk, &tenant, number).is_some();
         if content.number.or(main).is_none_or(refuses) {
-            // Only the owner of the case remembers it.
+            // Without a dialable number, the callback is left to the case owner.
             return true;
         }
         let list = keys::by_case(&tenant, case.id);
@@ -328,7 +327,7 @@ impl<'w> Accounts<'w> {
         tasks.iter().any(stands)
     }
 
-    /// The sums of open cases are those of the cases.
+    /// The open-case summaries match the cases.
     fn case_sums(&self) -> Result<(), String> {
         let mut wanted: BTreeMap<KindName, CaseSumRow> = BTreeMap::new();
         for case in self.cases.iter().filter(|case| case.is_open()) {
@@ -348,8 +347,8 @@ impl<'w> Accounts<'w> {
         Ok(())
     }
 
-    /// The numbers of standings are those of the customers, and once all are sorted, each stands where the rules put
-    /// the customer now.
+    /// The segment counters match the customers, and once segmentation is complete, each customer's derived profile
+    /// matches the current rules.
     fn standings(&self) -> Result<(), String> {
         let customers: Vec<Customer> = all(self.disk, Table::Customer);
         let mut wanted = ProfileCounts::default();
@@ -388,12 +387,12 @@ impl<'w> Accounts<'w> {
         Ok(())
     }
 
-    /// Nobody owes an outcome, and nobody who has opted out was forgotten.
+    /// No required outcome is missing, and no opt-out was lost.
     fn settled(&self) -> Result<(), String> {
         let forced = Some(QueueName::from(site::FORCED));
         let owes = |record: &&CdrRow| {
             let is_forced = record.task.is_some() || record.queue == forced;
-            // A caller who hung up while the agent picked up has heard nobody.
+            // A caller who hung up just as the agent answered was never connected.
             let first = record.legs.first();
             let was_heard = first.is_none_or(|leg| leg.cause != Some(Cause::CANCELLED));
             let has_talked = record.answered_at.is_some() && record.agent.is_some() && was_heard;
@@ -411,7 +410,7 @@ impl<'w> Accounts<'w> {
     }
 }
 
-/// True if an attempt says how its call ended.
+/// True if an attempt's disposition and outcome match its CDR.
 fn is_as_recorded(attempt: &Attempt, record: &CdrRow) -> bool {
     let opts_out = record.final_outcomes().iter().any(|outcome| outcome.name == site::REFUSES);
     let outcome = opts_out.then_some(site::REFUSES).or(record.summary.outcome());

@@ -1,5 +1,5 @@
-//! Notes what was committed about customers, apart from the rows, and judges each call that is made for a campaign:
-//! nobody is dialled who has opted out, outside the hours, too often, or twice at once.
+//! Tracks committed customer commands independently of the rows, and checks each campaign call: no number is dialled
+//! after an opt-out, outside calling hours, too often, or twice concurrently.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,42 +21,42 @@ use crate::plan::Plan;
 use crate::site::tenant;
 use crate::world::World;
 
-/// A broken property, and a description.
+/// A violated property and a description.
 pub type Broken = (&'static str, String);
 
-/// Everything that was committed about customers.
+/// The expected customer state, derived from committed commands.
 #[derive(Debug, Default)]
 pub struct Books {
-    /// The customers have been taken in.
+    /// The initial customer import has finished.
     pub are_known: bool,
-    /// The customer whose number each caller has.
+    /// The customer matching each call's caller ID.
     pub callers: BTreeMap<CallId, CustomerId>,
-    /// Numbers that nobody may dial for campaigns, and since when.
+    /// Numbers that have opted out of campaigns, and when.
     pub opted_out: BTreeMap<E164, TimeMs>,
-    /// Calls in which a customer was dialled for a campaign, with the date at the time. A clock step shifts the CDR's.
+    /// Dialled campaign calls, with the cluster time of the dial. A clock step shifts the time in the CDR.
     pub dialled: BTreeMap<CallId, TimeMs>,
-    /// How many of them there were.
+    /// The number of dialled campaign calls.
     pub dials: u64,
-    /// Calls for each task since its customer last answered, or agreed on a time.
+    /// Attempts per task since its customer last answered or rescheduled.
     tries: BTreeMap<TaskId, u32>,
-    /// Tasks whose customers have agreed on a time while an agent was calling.
+    /// Tasks that were rescheduled during their call.
     agreed: BTreeSet<TaskId>,
-    /// Customers for whom an agent has submitted a sales lead.
+    /// Customers for whom an agent has saved a sales lead.
     pub with_lead: BTreeSet<u64>,
     /// Customers whose erasure has begun.
     pub erased: BTreeSet<CustomerId>,
     /// Cases at the end of the run.
     pub cases: usize,
-    /// The trunk over which they are dialled.
+    /// The outbound trunk.
     pub carrier: Carrier,
-    /// Where their legs face it.
+    /// Each leg's address on the carrier network.
     pub carrier_addresses: crate::networks::CarrierAddresses,
-    /// Calls to the leads of lists.
+    /// Calls to list leads.
     pub leads: leads::LeadCalls,
 }
 
 impl World {
-    /// Notes what the commands of an entry have done, and judges the calls that it has begun or ended.
+    /// Tracks an entry's commands, and checks the calls that it started or ended.
     pub fn keep_books(&mut self, (batch, replies): (&[Proposal], &[Vec<u8>]), records: &[CdrRow], state: &State) {
         if self.plan.customers == 0 {
             return;
@@ -96,7 +96,7 @@ impl World {
 }
 
 impl Books {
-    /// True while further customers may say that they want no more calls: most of them are to be called.
+    /// True while more customers may opt out. Most must remain dialable.
     pub fn may_opt_out(&self, plan: &Plan) -> bool {
         let gone = u64::try_from(self.opted_out.len()).unwrap_or(u64::MAX);
         gone < plan.customers / 5
@@ -139,8 +139,7 @@ impl Books {
                 }
             }
             CrmChange::EndTalk(end) if end.outcome.as_deref() == Some(site::REFUSES) => {
-                // While the call is being cleared, another outcome may still take the place of this one: its record
-                // will say.
+                // While the call is still clearing, another outcome may replace this one, so the CDR decides.
                 let call = state.calls.get(&end.call);
                 let is_over = call.is_none_or(|call| call.recorded);
                 if let Some(number) = number_of(end, state).filter(|_| is_over) {
@@ -204,7 +203,7 @@ impl Books {
         Ok(())
     }
 
-    /// Judges a call for a campaign once, when its customer is dialled first.
+    /// Checks a campaign call once, when its customer is first dialled.
     fn judge_call(&mut self, plan: &Plan, (call, task): (CallId, &CallTask), legs: &[LegRow]) -> Result<(), Broken> {
         let mut outside = legs.iter().filter(|leg| is_outside(leg));
         let Some(at) = outside.next().map(|leg| leg.started_at) else {
@@ -217,7 +216,7 @@ impl Books {
         self.dials += 1;
         let tries = self.tries.entry(task.id).or_default();
         *tries += 1;
-        // Where calls are promised for cases, another promise begins the count anew, and so does a recycle.
+        // Other campaigns are exempt: a new callback promise resets the count, and so does a recycle.
         let is_limited = [site::CHECK, site::PREDICTIVE].contains(&task.campaign.as_str());
         let refused = self.opted_out.get(&task.number);
         let why = if refused.is_some_and(|since| *since < at) {
@@ -234,12 +233,12 @@ impl Books {
     }
 }
 
-/// True for the leg of a customer who is dialled.
+/// True for the trunk leg to a dialled customer.
 pub fn is_outside(leg: &LegRow) -> bool {
     matches!(leg.role, LegRole::Trunk(..))
 }
 
-/// The number that an agent had called for a campaign in the talk that is ended here.
+/// The campaign number dialled in the call that this wrap-up belongs to.
 fn number_of(end: &WrapUpSubmission, state: &State) -> Option<E164> {
     let agent = (tenant(), end.agent.clone()?);
     let last = state.agents.get(&agent)?.workplace.last.as_ref()?;

@@ -32,7 +32,7 @@ pub fn extend(site: &mut Site) {
     }
 }
 
-/// Reports on the lookup of a recent case, which may be done already.
+/// Reports a job result for a recent case's lookup, which may already be done.
 pub fn work(world: &mut World, node: u64) -> Option<Command> {
     let cases: Vec<Case> = all(&world.nodes.get(&node)?.disk, Table::Case);
     let case = world.chance.pick(cases.rchunks(3).next()?)?;

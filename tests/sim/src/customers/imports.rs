@@ -1,4 +1,4 @@
-//! Mistaken imports and their undo. Each import tags its rows with its id, by which the checks recognise them.
+//! Erroneous imports and their undo. Each import tags its rows with its id, by which the checks recognise them.
 
 use strowger_model::command::CrmChange;
 use strowger_model::crm::customer::read_customer;
@@ -17,10 +17,10 @@ use crate::site::tenant;
 use crate::world::World;
 
 const PREFIX: &str = "mistake-";
-/// Customers from this number on exist only in mistaken files.
+/// Customers from this index on exist only in erroneous imports.
 const STRAYS: u64 = 9_000;
 
-/// The runs of mistaken imports.
+/// The runs of the erroneous imports.
 pub fn runs(disk: &Disk) -> Vec<ImportRun> {
     let rows = disk.scan(Table::CustomerImport, &keys::import_runs(&tenant()), None, usize::MAX);
     let runs = rows.iter().filter_map(|(_, row)| decode_row::<ImportRun>(row));
@@ -51,7 +51,7 @@ pub fn import_or_undo(world: &mut World, node: u64) -> Option<CrmChange> {
     Some(CrmChange::ImportWithDnc(Box::new(work::whole_file(&import, rows.collect())), vec![flagged]))
 }
 
-/// An undo leaves only what it lists, overwrites no later edit, and deletes no real customer.
+/// An undo leaves only the changes that it lists as skipped, overwrites no later edit, and deletes no real customer.
 pub fn check(disk: &Disk, books: &Books, real_customers: u64) -> Result<(), String> {
     let customers: Vec<Customer> = all(disk, Table::Customer);
     let dnc: Vec<OptOut> = all(disk, Table::OptOut);
@@ -77,7 +77,7 @@ pub fn check(disk: &Disk, books: &Books, real_customers: u64) -> Result<(), Stri
     Ok(())
 }
 
-/// Each version that an undo wrote replaces the import's content with what preceded the import. Newest first.
+/// Each version written by an undo restores the content from before the import. `history` is newest first.
 fn check_history(history: &[Version]) -> Result<(), String> {
     for pair in history.windows(2) {
         let (WrittenBy::Import(by), VersionContent::Customer(replaced)) = (&pair[0].by, &pair[1].content) else {

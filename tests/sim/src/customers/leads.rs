@@ -1,5 +1,5 @@
-//! Two campaigns on shared agents, whose lead lists overlap and are imported, paused, recycled, expired and deleted at random.
-//! The `forbidden-call` check judges their calls by numbers and carrier responses alone.
+//! Two campaigns with shared agents, whose overlapping lead lists are imported, paused, recycled, expired and deleted
+//! at random. The `forbidden-call` check uses only the dialled numbers and carrier responses.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,23 +27,23 @@ const WEEKLY_CAP: u32 = 3;
 /// A number is this prefix, six digits for the person, and one for the phone.
 const PREFIX: &str = "4940";
 const PHONES: u64 = 3;
-/// Imports draw from so many people, and one of them is replaced in each interval.
+/// Imports draw from a sliding window of this many people, which advances by one every `NEW_PERSON_MS`.
 const PEOPLE: u64 = 3;
 const NEW_PERSON_MS: u64 = 30_000;
 
-/// What the checker has seen.
+/// The checker's observed state.
 #[derive(Debug, Default)]
 pub struct LeadCalls {
-    /// A CDR is written again with each late outcome, but judged once.
+    /// A CDR is rewritten with each late outcome, but checked only once.
     judged: BTreeSet<CallId>,
-    /// By person, the calls that no refund can cover.
+    /// Non-refundable calls per person.
     attempts: BTreeMap<u64, u32>,
     invalid: BTreeSet<(TaskId, E164)>,
     /// The lists that were paused after the previous entry, with their revisions.
     paused: BTreeSet<(ListId, u64)>,
 }
 
-/// Adds the campaigns. The second is predictive if the site has such a campaign, and competes with that.
+/// Adds the campaigns. If the site has a predictive campaign, the second is predictive too and competes with it.
 pub fn extend(site: &mut Site) {
     let campaigns = &mut site.records.campaigns;
     for ((name, model), weight) in CAMPAIGNS.into_iter().zip([site::CHECK, site::PREDICTIVE]).zip(1..) {
@@ -60,7 +60,7 @@ pub fn is_dead(dialled: &str) -> bool {
     suffix(dialled).is_some_and(|digits| digits.is_multiple_of(4))
 }
 
-/// One action of a supervisor.
+/// A random supervisor action.
 pub fn manage(world: &mut World, state: &State) -> Option<TaskChange> {
     let person = world.now() / NEW_PERSON_MS + world.chance.within(1, PEOPLE);
     let campaign = *world.chance.pick(&CAMPAIGNS)?;
@@ -115,7 +115,7 @@ fn import(world: &mut World, campaign: &str, list: &str, person: u64) -> TaskCha
 }
 
 impl World {
-    /// Judges the calls to leads that an entry has begun or ended.
+    /// Checks the lead calls that an entry started or ended.
     pub fn check_lead_calls(&mut self, records: &[CdrRow], state: &State) {
         for record in records {
             if let Some(why) = self.judge_lead_call(record) {
@@ -171,7 +171,7 @@ impl World {
     }
 }
 
-/// Every lead has its list, whose counters and lane heads agree with its leads.
+/// Every lead has its list, whose counters and partition heads agree with its leads.
 pub fn check_lists(tasks: &[Task], state: &State) -> Result<(), String> {
     if let Some(task) = tasks.iter().find(|task| task.lead.list.is_some() && state.list_of(task).is_none()) {
         return Err(format!("the list of {} is missing", task.id));

@@ -1,16 +1,16 @@
-//! Customers whom the company knows: they call, agents note how the talks went, open cases, and call them back for
-//! campaigns. Only some seeds have customers, see [`Plan::customers`](crate::plan::Plan::customers).
+//! Known customers: they call in, and agents record outcomes, open cases and call them for campaigns. Only some seeds
+//! have customers; see [`Plan::customers`](crate::plan::Plan::customers).
 //!
 //! | file | purpose |
 //! |---|---|
-//! | `site` | the part of the site about them |
-//! | `work` | what agents do about them |
+//! | `site` | the CRM part of the site |
+//! | `work` | agents' CRM actions |
 //! | `imports` | mistaken imports and their undo |
 //! | `leads` | lead lists, and the check for forbidden calls |
 //! | `service` | appointments and required fields |
-//! | `sorting` | a node sorts them, as the daemon does |
-//! | `books` | notes what was committed, and judges each call for a campaign |
-//! | `accounts` | holds all rows about them against each other |
+//! | `segmentation` | the re-segmentation job, as in the daemon |
+//! | `oracle` | tracks committed commands and checks each campaign call |
+//! | `audit` | cross-checks all customer rows |
 
 pub mod accounts;
 mod attribution;

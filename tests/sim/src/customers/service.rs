@@ -20,7 +20,7 @@ use crate::world::World;
 const STATION: &str = "workshop";
 const SLOT_MS: u64 = 60_000;
 
-/// Adds a station with one place per slot, and a required field.
+/// Adds a station with capacity for one appointment per slot, and a required field.
 pub fn extend(site: &mut Site) {
     let minute = SlaDuration::parse("1 minute");
     let station = StationSpec {

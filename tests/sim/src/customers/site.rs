@@ -1,5 +1,4 @@
-//! The part of a simulated site about customers: the trunk over which they call, outcomes of talks, kinds of case,
-//! campaigns and segments.
+//! The CRM part of a simulated site: the inbound trunk, outcomes, case types, campaigns and segments.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,45 +17,45 @@ use crate::REST_MAX;
 use crate::plan::Plan;
 use crate::site::agent_uri;
 
-/// The trunk over which customers call.
+/// The trunk on which customers call in.
 pub const TOWN: &str = "town";
-/// A campaign whose tasks are made by hand.
+/// A campaign whose tasks are added manually.
 pub const CHECK: &str = "check";
-/// The campaign with the calls that were promised for cases.
+/// The campaign for case callbacks.
 pub const CALL_BACKS: &str = "call-backs";
-/// The campaign that the actor of its queue paces.
+/// The predictive campaign, paced by its queue's actor.
 pub const PREDICTIVE: &str = "predictive";
-/// Its abandon limit. At the usual 3 %, a short run would never earn a surplus call.
+/// The predictive campaign's abandon limit. At the default 3 %, a short run would never earn a surplus call.
 pub const ABANDON_PERCENT: u32 = 50;
-/// Begins the subject of every conversation.
+/// The subject prefix of every conversation.
 pub const SUBJECT: &str = "enquiry";
-/// How often a customer is called in a row who does not answer.
+/// Maximum consecutive attempts to a customer who does not answer.
 pub const ATTEMPTS: u32 = 2;
-/// The outcomes of most talks.
+/// The ordinary outcomes.
 pub const OUTCOMES: [&str; 3] = ["order", "later", "broken"];
-/// The outcome after which nobody may dial the number for campaigns any more.
+/// The outcome that puts the number on the DNC list.
 pub const REFUSES: &str = "no more calls";
-/// The queue whose agents have to choose an outcome.
+/// The queue that requires an outcome.
 pub const FORCED: &str = "support";
 
-/// The hours in which agents may call for campaigns.
+/// The campaigns' calling hours.
 const HOURS: &str = "calls";
-/// They open once in so many ms.
+/// The calling hours repeat with this period, in ms.
 const ROUND: u64 = 60_000;
-/// And close after so many.
+/// How long they are open in each period, in ms.
 const OPEN: u64 = 50_000;
-/// The beginning of the numbers of all customers.
+/// The prefix of all customer numbers.
 const PREFIX: &str = "4930";
-/// The prefix of customer ids, which four digits follow.
+/// The prefix of customer ids, followed by four digits.
 const MARKER: &str = "pii";
 
-/// The number of a customer, from 1.
+/// The phone number of customer `n`, counted from 1.
 pub fn number(n: u64) -> E164 {
     let digits = format!("{PREFIX}{n:07}");
     E164::from_digits(&digits).expect("eleven digits are a number")
 }
 
-/// The id of a customer, from 1. It marks all texts about the customer, so that a scan finds them.
+/// The id of customer `n`, counted from 1. It appears in all text about the customer, so that a scan finds it.
 pub fn id(n: u64) -> CustomerId {
     CustomerId::from(format!("{MARKER}{n:04}"))
 }
@@ -79,7 +78,7 @@ pub fn with_number(plan: &Plan, number: E164) -> Option<CustomerId> {
     (1..=plan.customers).contains(&n).then(|| id(n))
 }
 
-/// Everything that people have written about a customer.
+/// The profile of customer `n`.
 pub fn profile(n: u64) -> Profile {
     Profile {
         id: id(n),
@@ -93,7 +92,7 @@ pub fn profile(n: u64) -> Profile {
     }
 }
 
-/// When the hours of the site are open. Without customers it has none.
+/// The site's opening times. Empty without customers.
 pub fn times(plan: &Plan) -> Vec<OpenTimes> {
     if plan.customers == 0 {
         return Vec::new();
@@ -104,12 +103,12 @@ pub fn times(plan: &Plan) -> Vec<OpenTimes> {
     vec![OpenTimes { name: HOURS.into(), until: begin(rounds), open: open.collect() }]
 }
 
-/// True while agents may call for campaigns.
+/// True during the campaigns' calling hours.
 pub fn is_open(plan: &Plan, at: TimeMs) -> bool {
     at.since(TimeMs(plan.start_ms)) % ROUND < OPEN
 }
 
-/// Adds everything about customers. `version` changes the rules by which they are sorted.
+/// Adds the CRM configuration. `version` varies the segmentation rules.
 pub fn extend(site: &mut Site, plan: &Plan, version: u64) {
     station_agents(site, plan);
     let town = TrunkSpec { channels: 1_000, qualify_s: 0, ..TrunkSpec::default() };
@@ -140,7 +139,7 @@ pub fn extend(site: &mut Site, plan: &Plan, version: u64) {
     site.standing.segments = segments(version);
 }
 
-/// Adds the predictive campaign. It gets agents of its own, whom progressive calls would otherwise keep busy.
+/// Adds the predictive campaign. It gets dedicated agents, who would otherwise be kept busy by progressive calls.
 pub fn add_predictive_campaign(site: &mut Site) {
     for other in site.records.campaigns.values_mut() {
         other.queue = Some("all".into());
@@ -151,7 +150,7 @@ pub fn add_predictive_campaign(site: &mut Site) {
     site.records.campaigns.insert(PREDICTIVE.into(), spec);
 }
 
-/// Agents work at extensions: only there can they take tasks.
+/// Gives each agent an extension, which is required for taking tasks.
 fn station_agents(site: &mut Site, plan: &Plan) {
     for (n, agent) in (1..=plan.agents).map(|n| (n, crate::site::agent_id(n))) {
         let extension = Extension::from(format!("20{n:02}"));
@@ -205,7 +204,7 @@ pub(super) fn campaign(place: u32, pace: DiallingMode) -> CampaignSpec {
     }
 }
 
-/// No rule depends on the time, so that a customer to whom nothing happens stays where the customer is.
+/// No rule depends on time, so an inactive customer never changes segments.
 fn segments(version: u64) -> Vec<SegmentSpec> {
     let segment = |name: &str, when: &str| SegmentSpec {
         name: name.to_owned(),

@@ -1,5 +1,5 @@
-//! The node that leads sorts all customers anew when the rules have changed, as the daemon does: a few with each
-//! command, so that much happens to them in between, and leaders change.
+//! The leader re-segments all customers after a rule change, as the daemon does. Batches are small, so that customer
+//! updates and leader changes interleave with them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,19 +20,18 @@ use crate::disk::Disk;
 use crate::node::Lived;
 use crate::site::tenant;
 
-/// Pause between two steps.
+/// Interval between steps.
 const EVERY: Duration = Duration::from_secs(1);
-/// How long a node waits for the outcome of a step.
 const WAIT: Duration = Duration::from_secs(3);
-/// Customers of one step.
+/// Customers per step.
 const PAGE: usize = 25;
 
-/// Sorts customers for ever, as long as this node leads.
+/// Runs re-segmentation whenever this node is the leader.
 pub async fn keep(lived: Lived) {
     loop {
         tokio::time::sleep(EVERY).await;
         if let Some((commands, command)) = next(&lived) {
-            // If this fails, the next step begins where the rows say.
+            // After a failure, the next step resumes from the committed position.
             let _ = commands.propose(&command, WAIT).await;
         }
     }
@@ -55,7 +54,7 @@ fn next(lived: &Lived) -> Option<(CommandClient, Command)> {
     Some((own.commands.clone(), command))
 }
 
-/// The next step of sorting everybody; `None` if all are sorted, or nobody is there.
+/// The next re-segmentation step; `None` if segmentation is up to date or there are no customers.
 fn step(rows: &Disk, site: &Site, now: TimeMs) -> Option<SegmentationStep> {
     let wanted = SegmentationRound::for_site(site, now, last_import(rows, &site.tenant));
     let known = read_segmentation(rows, &site.tenant);
@@ -80,7 +79,7 @@ fn step(rows: &Disk, site: &Site, now: TimeMs) -> Option<SegmentationStep> {
     Some(SegmentationStep::Begin { round: wanted, thresholds: weighing.thresholds(&rules, &before) })
 }
 
-/// True once everybody is sorted by the rules of the site in force.
+/// True once all customers are segmented by the active site's rules.
 pub fn is_sorted(rows: &Disk, state: &State) -> bool {
     let wanted = state.sites.get(&tenant());
     let wanted = wanted.map(|row| SegmentationRound::for_site(&row.site, state.meta.now, None).rules);

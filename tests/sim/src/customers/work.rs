@@ -1,5 +1,5 @@
-//! Agents at work: they choose outcomes and write notes after talks, open and change cases, take the next tasks of
-//! campaigns, and note who wants no more calls. Some of it is refused, as in life.
+//! Agents' CRM actions: they submit outcomes and notes after calls, open and edit cases, take campaign tasks, and
+//! record opt-outs. As in production, some commands are refused.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -24,12 +24,11 @@ use crate::operators::change_site;
 use crate::site::tenant;
 use crate::world::{Event, Sim, World};
 
-/// How long an agent waits for the outcome of a command.
 const WAIT: Duration = Duration::from_secs(3);
-/// Cases and tasks that agents see in a list.
+/// The number of cases or tasks that an agent sees in a list.
 const LISTED: usize = 20;
 
-/// One thing that an agent does, and later another one.
+/// Performs one agent action and schedules the next.
 pub fn work(sim: &Sim) {
     {
         let mut world = sim.world();
@@ -52,7 +51,7 @@ impl World {
     }
 }
 
-/// Takes the customers in, as from a file.
+/// Imports the initial customers.
 pub async fn take_in(sim: &Sim) {
     let customers = sim.world().plan.customers;
     if customers == 0 {
@@ -75,7 +74,7 @@ pub async fn take_in(sim: &Sim) {
     }
 }
 
-/// An import in one batch.
+/// A complete import in one batch.
 pub fn whole_file(import: &str, rows: Vec<Profile>) -> ImportBatch {
     ImportBatch {
         import: import.to_owned(),
@@ -94,7 +93,7 @@ pub fn whole_file(import: &str, rows: Vec<Profile>) -> ImportBatch {
     }
 }
 
-/// A change as a command.
+/// Wraps a CRM change in a command.
 pub fn of_crm(change: CrmChange) -> Command {
     Command::Crm { id: String::new(), tenant: tenant(), change }
 }
@@ -137,7 +136,7 @@ fn choose(world: &mut World, node: u64, state: &State) -> Option<Command> {
         70..=75 if state.has_level(3) => super::service::change_appointment(world, node, state),
         70..=84 => change_case(world, node, state),
         85..=92 => {
-            // Most outcomes may be chosen, and need not.
+            // Most outcomes are optional.
             let is_silent = |agent: &&AgentRow| {
                 let last = agent.workplace.last.as_ref();
                 last.is_some_and(|last| last.outcome.is_none())
@@ -148,8 +147,8 @@ fn choose(world: &mut World, node: u64, state: &State) -> Option<Command> {
         }
         93..=94 => opt_out(world),
         95..=98 => Some(rename(world)),
-        // The rules stay for some minutes before the rows are held against each other: by then everybody is sorted,
-        // and much has happened to them meanwhile.
+        // Keep the rules stable for a few minutes before each audit, so that segmentation completes and many customer
+        // updates follow it.
         _ if world.now() % accounts::EVERY < accounts::EVERY / 2 => {
             return change_site(world, state);
         }
@@ -158,22 +157,22 @@ fn choose(world: &mut World, node: u64, state: &State) -> Option<Command> {
     change.map(of_crm)
 }
 
-/// A time soon after now.
+/// A random time shortly after `now`.
 fn soon(chance: &mut Chance, now: TimeMs) -> TimeMs {
     now.plus(chance.within(5_000, 90_000))
 }
 
-/// An agent says how the last talk went, and whatever follows from it.
+/// Submits an agent's wrap-up for the last call, with random follow-up actions.
 fn end_talk(world: &mut World, node: u64, state: &State, agent: &AgentRow) -> Option<CrmChange> {
     let last = agent.workplace.last.as_ref()?;
     let marker = last.customer.as_ref().map_or("", |id| id.as_str());
-    // The answer to an offer is counted on the customer, whom an erasure may delete first.
+    // An offer's result is counted on the customer, whom an erasure may delete first.
     let stays = site::marked_in(marker).is_some_and(|n| !world.erasures.contains_key(&n));
     let has_offer = stays && has_offer(world, node, state, last.call);
     let may_refuse = last.task.is_some() && world.books.may_opt_out(&world.plan);
     let (calm, chance) = (world.calm, &mut world.chance);
     let refuses = may_refuse && chance.once_in(30);
-    // On a predictive call, a mark that arrives after wrap-up may rightly exceed the abandon limit.
+    // On a predictive call, a machine outcome that arrives after wrap-up may legitimately exceed the abandon limit.
     let may_mark = state.has_level(3) && !calm && last.task.as_ref().is_some_and(|task| task.fate.is_none());
     let outcome = if refuses {
         site::REFUSES
@@ -227,7 +226,7 @@ fn end_talk(world: &mut World, node: u64, state: &State, agent: &AgentRow) -> Op
     Some(CrmChange::EndTalk(Box::new(end)))
 }
 
-/// True if there was an offer on the card of the customer in a call.
+/// True if the call's screen pop showed an offer.
 fn has_offer(world: &World, node: u64, state: &State, call: CallId) -> bool {
     if let Some(row) = state.calls.get(&call).filter(|row| !row.recorded) {
         return row.summary.strategy.is_some();
@@ -237,7 +236,7 @@ fn has_offer(world: &World, node: u64, state: &State, call: CallId) -> bool {
     record.is_some_and(|record| record.summary.strategy.is_some())
 }
 
-/// An agent who is free, and for whom nobody waits, wants to call somebody.
+/// An idle agent with no waiting callers requests the next campaign task.
 fn take_next(world: &mut World, state: &State) -> Option<CrmChange> {
     let is_free = |agent: &&AgentRow| {
         let shown = state.agent_state(agent);
@@ -266,7 +265,7 @@ fn add_task(world: &mut World, state: &State, campaign: &str) -> TaskChange {
     })
 }
 
-/// An agent saves a sales lead about the last call. A customer gets one, since a second may overwrite the first.
+/// An agent saves a sales lead for the last call. At most one per customer, since a second may overwrite the first.
 fn save_lead(world: &mut World, state: &State) -> Option<CrmChange> {
     let (agent, call, customer) = state.agents.values().find_map(|agent| {
         let last = agent.workplace.last.as_ref()?;
@@ -280,7 +279,7 @@ fn save_lead(world: &mut World, state: &State) -> Option<CrmChange> {
     })))
 }
 
-/// A task is taken off the list, or its customer has agreed on a time.
+/// Drops or reschedules a task.
 fn change_task(world: &mut World, node: u64, state: &State) -> Option<CrmChange> {
     let disk = &world.nodes.get(&node)?.disk;
     let list = keys::by_campaign(&tenant(), &site::CHECK.into());
@@ -306,7 +305,7 @@ fn change_case(world: &mut World, node: u64, state: &State) -> Option<CrmChange>
         3 => edit.state = Some(CaseState::Waiting),
         4 => edit.state = Some(CaseState::Open),
         5..=6 => edit.call_back = Some(soon(&mut world.chance, state.meta.now)),
-        // The promise is withdrawn.
+        // Withdraws the callback.
         7 => edit.call_back = Some(TimeMs(0)),
         8 => edit.step = Some(CaseStepTarget::Next),
         _ => {
@@ -318,7 +317,7 @@ fn change_case(world: &mut World, node: u64, state: &State) -> Option<CrmChange>
     Some(CrmChange::Case(Box::new(CaseChange::Edit(edit))))
 }
 
-/// A customer wants no more calls for campaigns.
+/// A customer opts out of campaign calls.
 fn opt_out(world: &mut World) -> Option<CrmChange> {
     let customer = world.any_customer();
     let wish = NewOptOut { number: site::number(customer), why: "by letter".to_owned(), call: None };
@@ -326,7 +325,7 @@ fn opt_out(world: &mut World) -> Option<CrmChange> {
     Some(change).filter(|_| world.books.may_opt_out(&world.plan))
 }
 
-/// Somebody corrects the card of a customer.
+/// Edits a customer's name and tier.
 fn rename(world: &mut World) -> CrmChange {
     let customer = world.any_customer();
     let mut profile = site::profile(customer);

@@ -1,4 +1,4 @@
-//! One copy of the core, and what it decides on an entry.
+//! A standalone state machine, and the decisions it makes for each entry.
 
 use std::collections::BTreeMap;
 
@@ -21,18 +21,18 @@ use strowger_state::{SharedState, Wake, WakeSink};
 use super::names::Names;
 use crate::disk::Disk;
 
-/// Nobody is woken.
+/// Discards all wake-ups.
 struct Asleep;
 
 impl WakeSink for Asleep {
     fn wake(&mut self, _wakes: Vec<Wake>) {}
 }
 
-/// The core over rows of its own.
+/// The state machine with its own rows.
 pub struct Core {
     machine: ExchangeMachine,
     disk: Disk,
-    /// Ids that have appeared.
+    /// The ids seen so far.
     pub names: Names,
 }
 
@@ -47,7 +47,7 @@ impl Default for Core {
 }
 
 impl Core {
-    /// Applies an entry; what was decided.
+    /// Applies an entry and returns its decisions.
     pub fn decide(&mut self, meta: EntryMeta, batch: &[Proposal]) -> Value {
         let mut overlay = self.disk.overlay();
         let replies = self.machine.apply(&mut overlay, meta, batch);
@@ -73,7 +73,7 @@ impl Core {
         let replies = replies.map(|reply| short(json(&reply)));
         let replies = self.names.appear(Value::Array(replies.collect()));
         let mut all = json!({ "reply": replies });
-        // Events name what is new in the order in which it came to be.
+        // Events come first, because they mention new ids in creation order.
         for table in [Table::Event, Table::Call, Table::Cdr, Table::Interaction, Table::Figure, Table::Interval] {
             if let Some(told) = decided.remove(table.name()) {
                 all[table.name()] = self.names.appear(Value::Array(told));
@@ -87,12 +87,12 @@ fn json<T: Serialize>(value: &T) -> Value {
     serde_json::to_value(value).unwrap_or_else(|error| Value::String(error.to_string()))
 }
 
-/// The row in `bytes`, without what is zero, empty or absent.
+/// Decodes a row as JSON, without its zero, empty or absent fields.
 fn json_of<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Option<Value> {
     decode_row::<T>(bytes).map(|row| short(json(&row)))
 }
 
-/// Leaves out fields that are zero, empty or absent.
+/// Omits fields that are zero, empty or absent.
 fn short(value: Value) -> Value {
     match value {
         Value::Object(fields) => {
@@ -129,7 +129,7 @@ fn event(bytes: &[u8]) -> Option<Value> {
     Some(json!([row.at, row.kind, row.entity, fields]))
 }
 
-/// The counts by which a row of figures differs from the one before.
+/// The counters of a statistics row that have changed.
 fn counted<T: Serialize + DeserializeOwned>(value: Option<&[u8]>, before: Option<&[u8]>) -> Option<Value> {
     let before = before.and_then(json_of::<T>).unwrap_or_default();
     let after = value.and_then(json_of::<T>).unwrap_or_default();
@@ -137,7 +137,7 @@ fn counted<T: Serialize + DeserializeOwned>(value: Option<&[u8]>, before: Option
     (!is_default(&change)).then_some(change)
 }
 
-/// The fields of `after` that differ from `before`; texts are kept, they say what is counted.
+/// The fields of `after` that differ from `before`. The labels are kept, since they identify what is counted.
 fn change(before: &Value, after: &Value) -> Value {
     let Value::Object(fields) = after else {
         return after.clone();
@@ -152,7 +152,7 @@ fn change(before: &Value, after: &Value) -> Value {
     Value::Object(changed.collect())
 }
 
-/// The desired state of a call, unless it is the same as before.
+/// A call's desired state, if it has changed.
 fn call(value: Option<&[u8]>, before: Option<&[u8]>) -> Option<Value> {
     let look = |bytes: &[u8]| decode_row::<CallRow>(bytes).map(|row| desired(&row));
     let after = value.and_then(look)?;
@@ -160,7 +160,7 @@ fn call(value: Option<&[u8]>, before: Option<&[u8]>) -> Option<Value> {
     (before.as_ref() != Some(&after)).then_some(after)
 }
 
-/// The stage of a call, who takes part in it and who hears what.
+/// A call's stage, its participants, and the audio on each leg.
 fn desired(row: &CallRow) -> Value {
     let up = LegObserved { known: true, phase: LegPhase::Up, ..LegObserved::default() };
     let live = row.legs.iter().filter(|leg| leg.is_live());

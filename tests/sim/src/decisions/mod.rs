@@ -1,14 +1,13 @@
-//! Decisions of the core on a log, written down as JSON, so that a change of its insides can be
-//! held against the decisions of an earlier commit.
+//! Records the state machine's decisions for a log as JSON, so that a refactoring can be checked against an earlier
+//! commit.
 //!
-//! A record has one line for each log entry: the commands, and what the core decided on them
-//! (replies, events, calls and their legs, call records, figures). It holds no encoded rows and
-//! no hashes. Ids are numbered by appearance, so they may be minted in another order. Fields that
-//! are zero, empty or absent are left out, so a new field at its default is no difference.
+//! A recording has one line per log entry: the commands, and the resulting decisions (replies, events, calls and their
+//! legs, CDRs, statistics). It contains no encoded rows or hashes. Ids are numbered in order of appearance, so they may
+//! be allocated in a different order. Zero, empty and absent fields are omitted, so a new field at its default is not a
+//! difference.
 //!
-//! [`record`] writes the decisions of the core that this program is built from. [`compare`] feeds
-//! the recorded commands to that core and tells the first difference. Where a command has
-//! changed its shape since, [`compare`] is the place to bring it into the new one.
+//! [`record`] writes the decisions of the current build. [`compare`] replays the recorded commands on the current build
+//! and reports the first difference. If a command's format has changed since the recording, migrate it in [`compare`].
 
 mod decide;
 mod names;
@@ -22,21 +21,21 @@ use strowger_model::ports::{EntryMeta, Proposal, RequestId};
 
 use self::decide::Core;
 
-/// Entries told before the first difference.
+/// Entries of context shown before the first difference.
 const BEFORE: usize = 5;
-/// Differences told of one entry.
+/// Maximum differences shown for one entry.
 const TOLD: usize = 12;
 
 /// A log: entries in order, each with its proposals.
 pub type Log = Vec<(EntryMeta, Vec<Proposal>)>;
 
-/// The log that the core's own tests keep.
+/// The golden log of the state machine's tests.
 const GOLDEN: &str = include_str!("../../../../actors/engine/tests/state_machine/encoding/golden-1.log");
 
-/// The log that the core's own tests keep.
+/// Parses the golden log of the state machine's tests.
 ///
 /// # Panics
-/// When it is not written as the core's tests write it.
+/// If the log is malformed.
 pub fn golden_log() -> Log {
     let entries = GOLDEN.lines().filter(|line| line.starts_with("entry "));
     entries.map(|line| read_entry(line).expect("a line that the core's tests have written")).collect()
@@ -64,10 +63,10 @@ fn request(numbers: &[u64]) -> Option<RequestId> {
     Some(RequestId { node, incarnation, sequence })
 }
 
-/// The record of a log: each line an entry, with what today's core decides on it.
+/// Records a log: one line per entry, with the current build's decisions.
 ///
 /// # Panics
-/// When a command cannot be written as JSON.
+/// If a command cannot be serialised as JSON.
 pub fn record(log: &Log) -> String {
     let mut core = Core::default();
     let mut lines = String::new();
@@ -92,10 +91,10 @@ pub fn record(log: &Log) -> String {
     lines
 }
 
-/// Feeds the commands of a record to today's core.
+/// Replays a recording's commands on the current build.
 ///
 /// # Errors
-/// The first entry on which it decides otherwise, with the entries before it.
+/// Describes the first entry whose decisions differ, with the preceding entries.
 pub fn compare(record: &str) -> Result<(), String> {
     let mut core = Core::default();
     let mut before: Vec<&str> = Vec::new();
@@ -125,7 +124,7 @@ pub fn compare(record: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// The log entry that a line of a record describes, with today's ids.
+/// Rebuilds the log entry for a recorded line, with the current build's ids.
 fn proposals(entry: &Value, core: &Core) -> Result<(EntryMeta, Vec<Proposal>), String> {
     let number = |name: &str| entry[name].as_u64().ok_or(format!("no number `{name}`"));
     let meta = EntryMeta { index: number("entry")?, stamp_ms: number("stamp")? };
@@ -143,7 +142,7 @@ fn proposals(entry: &Value, core: &Core) -> Result<(EntryMeta, Vec<Proposal>), S
     Ok((meta, batch.collect::<Result<_, String>>()?))
 }
 
-/// Lists where two values differ, by path.
+/// Appends the paths at which two values differ.
 fn differ(path: &str, recorded: &Value, today: &Value, found: &mut Vec<String>) {
     match (recorded, today) {
         _ if recorded == today => {}

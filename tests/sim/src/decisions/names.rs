@@ -1,18 +1,18 @@
-//! Ids of a record: numbered by appearance, whatever they were minted from.
+//! Normalises the ids in a recording by numbering them in order of appearance.
 
 use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-/// Fields that hold the number of an id: of calls, legs, records, contacts, cases and tasks.
+/// Fields that hold a numeric id of a call, leg, CDR, interaction, case or task.
 const FIELDS: [&str; 7] = ["id", "call", "callback", "leg", "legs", "case", "task"];
-/// The prefixes of ids when they are written as text, and the length of the rest.
+/// The prefixes of ids in text form, and the length of the remainder.
 const PREFIXES: [&str; 7] = ["call_", "leg_", "cdr_", "int_", "cust_", "case_", "task_"];
 const WIDTH: usize = 13;
-/// Ids are minted from the index of the entry, above these bits.
+/// An id holds its entry's log index above this many low bits.
 const MINT_BITS: u32 = 16;
 
-/// The ids that have appeared so far.
+/// The ids seen so far, with their ordinals.
 #[derive(Default)]
 pub struct Names {
     numbers: BTreeMap<u64, usize>,
@@ -20,7 +20,7 @@ pub struct Names {
 }
 
 impl Names {
-    /// Numbers the ids in what the core has decided; new ones get the next number.
+    /// Replaces the ids in a decision with their ordinals, assigning the next one to each new id.
     pub fn appear(&mut self, value: Value) -> Value {
         let mut name = |id: u64| {
             let next = self.ids.len();
@@ -33,13 +33,13 @@ impl Names {
         walk(value, "", &mut |field, value| to_number(field, value, &mut name))
     }
 
-    /// Numbers the ids in a command. One that never appeared stays as it is.
+    /// Replaces the ids in a command with their ordinals. Unknown ids are left unchanged.
     pub fn known(&self, value: Value) -> Value {
         let mut name = |id: u64| self.numbers.get(&id).copied();
         walk(value, "", &mut |field, value| to_number(field, value, &mut name))
     }
 
-    /// Puts today's ids into a command that was recorded by [`Self::known`].
+    /// Substitutes the current ids into a command that was recorded by [`Self::normalise_known`].
     pub fn today(&self, value: Value) -> Value {
         walk(value, "", &mut |field, value| {
             let Value::String(text) = value else {
@@ -57,7 +57,7 @@ impl Names {
         })
     }
 
-    /// Writes today's ids into a text such as `cust_#4`.
+    /// Substitutes the current ids into text such as `cust_#4`.
     fn spell(&self, mut text: String) -> String {
         for prefix in PREFIXES {
             let mark = format!("{prefix}#");
@@ -77,7 +77,7 @@ impl Names {
     }
 }
 
-/// Changes each text, number and list of bytes of `value`, told the field it stands in.
+/// Maps each string, number and byte array in `value`, passing the name of its field.
 fn walk(value: Value, field: &str, change: &mut impl FnMut(&str, Value) -> Value) -> Value {
     match value {
         Value::Array(list) if is_bytes(&list) => change(field, Value::Array(list)),
@@ -100,7 +100,7 @@ fn is_bytes(list: &[Value]) -> bool {
     list.len() >= 8 && list.iter().all(|one| one.as_u64().is_some_and(|one| one < 256))
 }
 
-/// Replaces an id by its number, and bytes by their digits.
+/// Replaces an id with its ordinal, and a byte array with hex.
 fn to_number(field: &str, value: Value, name: &mut impl FnMut(u64) -> Option<usize>) -> Value {
     match &value {
         Value::Array(bytes) => {
@@ -136,7 +136,7 @@ fn to_number(field: &str, value: Value, name: &mut impl FnMut(u64) -> Option<usi
     }
 }
 
-/// Reads bytes written as hexadecimal digits.
+/// Decodes a hex string.
 pub fn read_hex(digits: &str) -> Option<Vec<u8>> {
     let pairs = digits.as_bytes().chunks(2);
     pairs.map(|pair| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok()).collect()

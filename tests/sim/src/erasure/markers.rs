@@ -6,14 +6,15 @@ use strowger_model::ports::Table;
 use crate::customers::site;
 use crate::disk::Disk;
 
-/// Bytes that are quoted on each side of a match.
+/// Bytes of context quoted on each side of a match.
 const CONTEXT: usize = 80;
 
 /// Byte strings that occur only in one customer's data.
 pub struct Markers([Finder<'static>; 3]);
 
 impl Markers {
-    /// The id, which is also part of the name, the addresses and all texts; and the number, as digits and as an integer.
+    /// The markers are the id, which also appears in the name, addresses and all text, and the phone number, as digits
+    /// and as an integer.
     pub fn of(customer: u64) -> Self {
         let (id, number) = (site::id(customer), site::number(customer));
         let (digits, integer) = (number.to_string().replace('+', ""), number.to_be_bytes());

@@ -25,11 +25,11 @@ pub struct Erasure {
     markers: Markers,
     /// Set once the request is committed.
     id: Option<ErasureId>,
-    /// Input that was in flight has named the person after the customer was deleted. That is new data, which stays.
+    /// In-flight input mentioned the person after the customer was deleted. That is new data, which is retained.
     has_returned: bool,
 }
 
-/// An administrator requests an erasure, or repeats a request that failed. Schedules the next.
+/// An administrator requests an erasure, or retries a failed request. Schedules the next.
 pub fn request(sim: &Sim) {
     {
         let mut world = sim.world();
@@ -61,7 +61,7 @@ impl World {
     /// Prefers customers in a call or conversation, whose erasure races with that work.
     fn choose_data_subject(&mut self, state: &State) -> Option<u64> {
         let has_enough = self.erasures.len() as u64 >= self.plan.customers / 4;
-        // A sealed level keeps its faults.
+        // A sealed feature level keeps its bugs, so erase only at the current one.
         if self.calm || has_enough || !self.books.are_known || !state.has_level(FEATURE_LEVEL) {
             return None;
         }
@@ -77,13 +77,13 @@ impl World {
         Some(customer)
     }
 
-    /// Follows a committed command, given with its encoding.
+    /// Tracks a committed command, given with its encoded bytes.
     pub fn track_erasures(&mut self, (command, bytes): (&Command, &[u8]), reply: &Reply, state: &State) {
         match command {
             Command::Crm { change: CrmChange::EraseOn(portion), .. } => {
                 return self.readers.expect_redaction(&portion.found);
             }
-            // The cluster's own jobs bring no new data.
+            // The cluster's own jobs add no new data.
             Command::Crm { change: CrmChange::Sort { .. }, .. } => return,
             _ => {}
         }

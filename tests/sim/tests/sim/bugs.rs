@@ -1,13 +1,13 @@
-//! Known bugs, put back on purpose: each patch of `bugs/` is applied to a copy of the sources,
-//! and the simulator must find the property that it breaks. This shows that the simulator finds
-//! something at all. `STROWGER_BUGS=name,name` selects patches.
+//! Mutation tests: each patch in `bugs/` reintroduces a known bug in a copy of the sources, and the simulator must
+//! report the property that it violates. This shows that the checks are effective. `STROWGER_BUGS=name,name` selects
+//! patches.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Number of seeds within which a bug must be found.
 const SEEDS: &str = "1000";
-/// The whole workspace: cargo reads the manifests of all its crates, whichever of them it builds.
+/// The whole workspace, because cargo reads every crate's manifest regardless of which it builds.
 const SOURCES: [&str; 8] =
     ["actors", "admin-tui", "cluster", "node", "tests", "Cargo.lock", "Cargo.toml", "rust-toolchain.toml"];
 
@@ -22,7 +22,7 @@ fn run(command: &mut Command) -> (bool, String) {
     (output.status.success(), String::from_utf8_lossy(&text).into_owned())
 }
 
-/// Copies the sources of the simulator.
+/// Copies the workspace sources.
 fn copy(into: &Path) {
     std::fs::create_dir_all(into).expect("a temporary folder can be written");
     let from = SOURCES.map(|source| repository().join(source));
@@ -30,14 +30,14 @@ fn copy(into: &Path) {
     assert!(done, "{text}");
 }
 
-/// Builds the simulator of a copy and returns its path.
+/// Builds the simulator in a source copy and returns the binary's path.
 fn build(copy: &Path, target: &Path) -> PathBuf {
     let mut build = Command::new(env!("CARGO"));
     build.args(["build", "--release", "--locked", "--offline", "--quiet"]);
-    // The daemon only reads the site files of others, and takes longer to build than all the rest.
+    // Skip the daemon, which only reads the site files and takes longer to build than everything else.
     build.args(["-p", "strowger-sim"]);
     build.current_dir(copy).env("CARGO_TARGET_DIR", target);
-    // A bug is found within few seeds, so a fast build matters more than a fast program.
+    // Bugs are found within a few seeds, so build time matters more than run time.
     build.env("CARGO_PROFILE_RELEASE_OPT_LEVEL", "1");
     build.env("CARGO_PROFILE_RELEASE_DEBUG", "false");
     let (built, text) = run(&mut build);
@@ -45,8 +45,7 @@ fn build(copy: &Path, target: &Path) -> PathBuf {
     target.join("release/strowger-sim")
 }
 
-/// Runs seeds until one breaks any of these properties. Returns that seed and the simulator's
-/// message.
+/// Runs seeds until one violates any of these properties. Returns that seed and the simulator's message.
 fn seek(program: &Path, breaks: &[&str]) -> Result<(String, String), String> {
     let (_, said) = run(Command::new(program).args(["--seeds", SEEDS, "--first"]));
     let found = said.lines().find_map(|line| {
@@ -57,27 +56,27 @@ fn seek(program: &Path, breaks: &[&str]) -> Result<(String, String), String> {
     found.ok_or(said)
 }
 
-/// The trace of a seed, up to the line that names the broken property.
+/// A seed's trace, up to the line that names the violated property.
 fn trace(program: &Path, seed: &str) -> String {
     let (fine, said) = run(Command::new(program).args(["--seed", seed, "--trace"]));
     assert!(!fine, "seed {seed} breaks nothing the second time");
-    // The lines after that say how long the run took.
+    // The remaining lines include the wall-clock duration.
     let end = said.find("BROKEN").expect("the trace says what is broken");
     said.get(..end).unwrap_or_default().to_owned()
 }
 
-/// Puts one bug back. Returns the seed that finds it, as a text, or an error.
+/// Reintroduces one bug. Returns a description of the seed that detects it, or an error.
 fn find(patch: &Path, source: &Path, target: &Path) -> Result<String, String> {
     let text = std::fs::read_to_string(patch).map_err(|error| error.to_string())?;
     let breaks = text.lines().find_map(|line| line.strip_prefix("breaks: "));
     let breaks: Vec<&str> = breaks.expect("it says what it breaks").split(' ').collect();
-    // Use the same folders for all, so that the crates of others are compiled only once.
+    // Reuse the same directories for all patches, so that dependencies are compiled only once.
     let _ = std::fs::remove_dir_all(source);
     copy(source);
     let mut apply = Command::new("git");
     apply.arg("apply").arg(patch).current_dir(source);
-    // The copy lies in a folder of this repository. Without this, git takes it for a part of that, changes no file
-    // and reports no error.
+    // The copy is inside this repository. Without this, git treats it as part of the repository and silently changes
+    // nothing.
     apply.env("GIT_CEILING_DIRECTORIES", source.join(".."));
     let (applied, why) = run(&mut apply);
     assert!(applied, "{} does not apply any more:\n{why}", patch.display());

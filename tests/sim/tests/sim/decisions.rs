@@ -1,7 +1,7 @@
-//! The core still makes the decisions on its golden log that it made when the log was recorded.
+//! The state machine still makes the recorded decisions for its golden log.
 //!
-//! The log is of a sealed feature level, so nothing records it again: gate an intended difference on
-//! the open level. `make decisions FROM=COMMIT` compares many more logs.
+//! The log belongs to a sealed feature level, so it is never re-recorded: gate an intended difference on the open
+//! level. `make decisions FROM=COMMIT` compares many more logs.
 
 use strowger_sim::decisions;
 

@@ -1,6 +1,6 @@
-//! Seeds that must run without a broken property, and the same run twice from one seed.
+//! Seeds that must run without violating a property, and a determinism check.
 //!
-//! `make sim SEED=n` runs a failed seed again and prints its trace.
+//! `make sim SEED=n` reruns a failed seed and prints its trace.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use strowger_model::ports::FEATURE_LEVEL;
 use strowger_sim::{Outcome, Plan, run};
 
-/// A short run, also for an unoptimised build: less than a minute with faults.
+/// A run short enough for a debug build: less than a minute of faults.
 fn brief(seed: u64) -> Plan {
     Plan { busy_ms: 40_000, ..Plan::voice(seed) }
 }
@@ -19,7 +19,7 @@ fn with_channels(seed: u64, first_level: u32) -> Plan {
     Plan { busy_ms: 50_000, fault_every_ms: 15_000, nodes: 3, first_level, ..Plan::with_channels(seed) }
 }
 
-/// Runs seeds on all processors. Returns the results in no particular order.
+/// Runs seeds on all cores. Returns the results in no particular order.
 fn run_all(seeds: std::ops::Range<u64>, plan: fn(u64) -> Plan) -> Vec<Outcome> {
     let next = AtomicU64::new(seeds.start);
     let outcomes = Mutex::new(Vec::new());
@@ -41,7 +41,7 @@ fn run_all(seeds: std::ops::Range<u64>, plan: fn(u64) -> Plan) -> Vec<Outcome> {
     outcomes.into_inner().expect("no run panics")
 }
 
-/// Fails and names the seeds that broke a property.
+/// Panics with the seeds that violated a property, if any.
 fn nothing_is_broken(outcomes: &[Outcome]) {
     let broken: Vec<String> = outcomes
         .iter()
@@ -117,7 +117,7 @@ fn some_seeds_of_faults_break_nothing() {
     }
     let traces: BTreeSet<&String> = outcomes.iter().map(|outcome| &outcome.hash).collect();
     assert_eq!(traces.len(), outcomes.len(), "each seed is another run");
-    // Make sure that enough was tried.
+    // Check that the runs exercised enough.
     let sum = |of: fn(&Outcome) -> u64| outcomes.iter().map(of).sum::<u64>();
     assert!(sum(|outcome| outcome.talks) > 20, "people talk");
     assert!(sum(|outcome| outcome.faults) > 20, "things go wrong");
@@ -143,7 +143,7 @@ fn panics_and_read_errors_lose_nothing() {
 
 #[test]
 fn every_refusal_of_a_phone_is_acknowledged_in_the_end() {
-    // Messages are lost, and nothing else goes wrong.
+    // Packet loss is the only fault.
     let outcome = run(Plan {
         busy_ms: 30_000,
         call_every_ms: 300,
@@ -174,8 +174,8 @@ fn a_thousand_seeds_break_nothing() {
     nothing_is_broken(&outcomes);
 }
 
-/// Calls of customers, and to customers for campaigns, while a node dies every minute: an hour for each seed, until
-/// there were as many as `STROWGER_CALLS` says.
+/// Inbound and campaign calls with a node kill every minute: one hour per seed, until the total reaches
+/// `STROWGER_CALLS`.
 #[test]
 #[ignore = "make test-long PART=sim"]
 fn a_hundred_thousand_calls_lose_no_customer() {

@@ -1,5 +1,4 @@
-//! Requests and responses that few tests need: registrations with other contacts, a call that is
-//! sent on, changes of a call, and audio that moves to another host.
+//! Less common operations: registration with custom contacts, redirects, re-INVITEs, and moving RTP to another host.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -13,8 +12,7 @@ use super::Core;
 use crate::rtp::{Audio, Light};
 
 impl Core {
-    /// Sends a REGISTER with these headers in the place of the phone's Contact, and once more with
-    /// an answer if it is challenged.
+    /// Sends a REGISTER with `headers` instead of the phone's Contact, retrying with credentials if challenged.
     pub fn register_as(&self, server: SocketAddr, headers: &[(&str, &str)], within: Duration) -> Option<Message> {
         let uri = format!("sip:{}", self.host(server));
         let mut request = self.request("REGISTER", &uri, server);
@@ -22,7 +20,7 @@ impl Core {
         self.transact(request.overriding(headers), server, within)
     }
 
-    /// Sends a request, and once more with credentials if it is challenged. Returns the final response.
+    /// Sends a request, retrying once with credentials if challenged. Returns the final response.
     pub fn transact(&self, request: Message, server: SocketAddr, within: Duration) -> Option<Message> {
         let answer = self.exchange(request.clone(), server, within)?;
         if answer.status() != Some(401) {
@@ -32,7 +30,7 @@ impl Core {
         self.exchange(request, server, within)
     }
 
-    /// The methods that the phone lists in its requests.
+    /// The value of the Allow header.
     pub fn allowed(&self) -> &'static str {
         if self.allows_update.load(Ordering::Relaxed) {
             "INVITE, ACK, CANCEL, BYE, OPTIONS, INFO, NOTIFY, UPDATE"
@@ -41,7 +39,7 @@ impl Core {
         }
     }
 
-    /// Names another number for a call that has just come (RFC 3261 §21.3.3).
+    /// Redirects a new incoming call with a 302 (RFC 3261 §21.3.3).
     pub fn redirect(&self, record: &mut Record, to: &str) {
         let Some(request) = &record.request else {
             return;
@@ -59,12 +57,12 @@ impl Core {
         record.end(Some(302), false);
     }
 
-    /// Asks for sound in this direction.
+    /// Sends a re-INVITE for audio with this direction.
     pub fn reinvite(&self, call_id: &str, direction: &'static str) {
         self.change(call_id, direction, |record| record.audio.description(direction, record.sdp_version));
     }
 
-    /// Asks for fax in the place of sound.
+    /// Sends a re-INVITE for T.38 fax.
     pub fn offer_fax(&self, call_id: &str) {
         self.change(call_id, "sendrecv", |record| fax_description(record.audio.address(), record.sdp_version));
     }
@@ -85,15 +83,14 @@ impl Core {
         self.send(&bytes, to);
     }
 
-    /// Sends and expects the audio of a call at another host from now on. The other end learns that
-    /// from the next re-INVITE.
+    /// Moves a call's RTP socket to another host. The peer learns of it from the next re-INVITE.
     pub fn move_audio(&self, call_id: &str, host: IpAddr) {
         if let Some(record) = self.lock().calls.get_mut(call_id) {
             record.audio = self.audio_at(host);
         }
     }
 
-    /// Takes a dialog from another phone, and sends its audio from here.
+    /// Takes over a dialog from another phone, and sends its audio from here.
     pub fn adopt(&self, from: &Self, call_id: &str) {
         let mut record = {
             let mut old = from.lock();
@@ -108,7 +105,7 @@ impl Core {
         state.calls.insert(call_id.to_owned(), record);
     }
 
-    /// The phone has the calls of hundreds of phones, so it needs room for as many messages at once.
+    /// Uses `pump` for RTP. Such a phone stands in for hundreds, so it also gets a larger SIP receive buffer.
     pub fn stand_for_many(&self, light: &Light) {
         self.light.get_or_init(|| light.clone());
         if let Link::Udp(socket) = &self.link {
@@ -117,12 +114,12 @@ impl Core {
         }
     }
 
-    /// From now on calls begin without an offer.
+    /// Omits the SDP offer from later INVITEs.
     pub fn offer_late(&self) {
         self.offers_late.store(true, Ordering::Relaxed);
     }
 
-    /// The phone's side of the audio of a new call.
+    /// Creates the RTP endpoint for a new call.
     pub fn audio_at(&self, host: IpAddr) -> Arc<Audio> {
         let audio = Audio::start_with(host, self.tone_hz, self.light.get());
         if self.speaks_g722.load(Ordering::Relaxed) {

@@ -1,5 +1,5 @@
-//! How soon caller and agent hear each other after the agent has answered, whatever the caller
-//! was hearing: greeting, music, an announcement or a marketing message.
+//! Time from the agent's answer to two-way audio, for each kind of audio that the caller may be hearing: greeting,
+//! music, announcement or marketing message.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -16,15 +16,14 @@ use strowger_tests::process::use_production_leases;
 use strowger_tests::rtp::Audio;
 use strowger_tests::tone;
 
-/// Simultaneous callers, as many as there are agents.
+/// Concurrent callers, one per agent.
 const CALLERS: usize = 10;
 const ADVERT_HZ: u32 = 1_200;
 const AGENT_HZ: u32 = 2_700;
-/// The exchange promises 200 ms in 99 of 100 cases. A busy test machine may take longer, but
-/// more than this is a fault.
+/// The target is 200 ms in 99 of 100 calls. A busy test machine may take longer, but exceeding this limit is a failure.
 const BROKEN: Duration = Duration::from_secs(1);
 
-/// The audio is a pure tone if that has this share of the energy. Speech has much less.
+/// Audio counts as a pure tone if one frequency has this fraction of the energy. Speech has much less.
 const PURE: f64 = 0.8;
 
 /// The audio that the caller hears when the agent answers.
@@ -39,7 +38,7 @@ enum Hearing {
 const ALL: [Hearing; 4] = [Hearing::Greeting, Hearing::Music, Hearing::Words, Hearing::Advert];
 
 impl Hearing {
-    /// True if the audio was of this kind a moment ago: a certain tone, or none of the tones.
+    /// True if the most recent audio is of this kind: a specific tone, or none of the tones.
     fn is_heard(self, audio: &Audio) -> bool {
         let samples = audio.heard(Duration::from_millis(200));
         let is_tone = |hz| tone::share(&samples, tone::RATE, hz) > PURE;
@@ -48,13 +47,13 @@ impl Hearing {
                 Self::Greeting => is_tone(GREETING_HZ),
                 Self::Music => is_tone(MUSIC_HZ),
                 Self::Advert => is_tone(ADVERT_HZ),
-                // There are pauses between words, so loudness does not help.
+                // Speech has pauses, so its level is not a reliable indicator.
                 Self::Words => ![GREETING_HZ, MUSIC_HZ, ADVERT_HZ].into_iter().any(is_tone),
             }
     }
 }
 
-/// One answer: after how many ms the agent heard the caller, and the caller the agent.
+/// One sample: the ms from the answer until the agent hears the caller, and until the caller hears the agent.
 #[derive(Clone, Copy, Debug)]
 struct Bridged {
     hearing: Hearing,
@@ -62,7 +61,7 @@ struct Bridged {
     caller_ms: f64,
 }
 
-/// The call of this caller that rings at the agents' device.
+/// Waits for this caller's next offer at the agents' device.
 fn offer(device: &Phone, caller: &str, after: usize) -> Call {
     eventually(DEADLINE, "the caller is offered to an agent", || {
         let calls = device.calls();
@@ -71,7 +70,7 @@ fn offer(device: &Phone, caller: &str, after: usize) -> Call {
     })
 }
 
-/// A caller waits for a certain kind of audio, and is answered `late` after that has begun.
+/// Waits until the caller hears the given audio, answers `delay` later, and measures the time to two-way audio.
 fn one(
     device: &Phone,
     caller: (&Phone, u32),
@@ -113,7 +112,7 @@ fn one(
     bridged
 }
 
-/// Three nodes, and ten ready agents.
+/// Starts three nodes and waits for ten ready agents.
 fn start() -> Cluster {
     let cluster = Cluster::start_with("bridge.toml", |folder| {
         tone::write_wav(&folder.join("advert.wav"), ADVERT_HZ, 3);
@@ -130,13 +129,13 @@ fn wait_ready(api: &Api) {
     });
 }
 
-/// The device of all agents.
+/// The device shared by all agents.
 fn device() -> Phone {
     let address = "127.0.0.60:6060".parse().expect("an address");
     Phone::at(address, "agents", "", AGENT_HZ)
 }
 
-/// Calls of ten simultaneous callers, at all service addresses.
+/// Measures `rounds` calls from each of ten concurrent callers, spread over all service addresses.
 fn bridge(rounds: usize) {
     let cluster = start();
     let api = cluster.any_api();
@@ -145,9 +144,9 @@ fn bridge(rounds: usize) {
         let callers = (0..CALLERS).map(|n| {
             let server = cluster.service(n % 6);
             scope.spawn(move || {
-                // 1,500 to 2,400 Hz: different for each caller, and not used by the exchange.
+                // 1,500 to 2,400 Hz: unique per caller, and not used by the PBX.
                 let own_hz = 1_500 + 100 * u32::try_from(n).expect("small");
-                // The demo trusts this address, so one source may send more than a phone would.
+                // The demo site trusts this address, so it may exceed a single phone's rate limit.
                 let user = format!("55500{n:02}");
                 let phone = Phone::new(IpAddr::from([127, 0, 0, 1]), &user, "", own_hz);
                 let calls = (0..rounds).map(|round| {
@@ -222,7 +221,7 @@ fn caller_answered_while_nodes_are_stopped_talks_afterwards() {
     for stall_ms in [1_000, 2_500] {
         device.set_policy(Policy::Ring);
         let before = device.calls().len();
-        // On a busy machine the nodes may still be choosing a leader after the last stop.
+        // On a busy machine, the nodes may still be electing a leader after the previous stall.
         let calls: Vec<Call> = callers
             .iter()
             .enumerate()

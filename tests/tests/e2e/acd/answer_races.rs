@@ -1,9 +1,7 @@
-//! The moment when an agent answers, with real phones: the announcement before the caller, how
-//! soon other phones stop ringing, and answers that cross the end of the call or of their
-//! offer.
+//! Races around an agent's answer, with real phones: the agent announcement before bridging, how soon other phones stop
+//! ringing, and answers that cross the caller's hangup or the offer's timeout.
 //!
-//! Times are printed. The limits in the assertions are loose, so that a busy machine does not
-//! fail the tests.
+//! Timings are printed. The asserted limits are loose, so that a busy machine does not fail the tests.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -18,15 +16,15 @@ use strowger_tests::phone::{Call, Phase, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::tone;
 
-/// Rounds of each measurement.
+/// Rounds per measurement.
 const ROUNDS: usize = 10;
-/// The tone and length of the announcement for agents.
+/// Tone and length of the agent announcement.
 const SALES_HZ: u32 = 1_200;
 const SALES_S: u32 = 3;
 /// The tones of agents and callers.
 const AGENT_HZ: u32 = 700;
 const CALLER_HZ: u32 = 440;
-/// Simultaneous callers whose agents answer just as the offer ends, and the number of rounds.
+/// Concurrent callers whose agents answer just as the offer expires, and the number of rounds.
 const RACERS: usize = 10;
 const RACES: usize = 5;
 
@@ -53,7 +51,7 @@ fn caller(number: &str) -> Phone {
     Phone::new(IpAddr::from([127, 0, 0, 84]), number, "", CALLER_HZ)
 }
 
-/// True if the last part of the audio was sound, and none of the test's tones.
+/// True if the most recent audio is neither silence nor one of the test's tones.
 fn is_speech(call: &Call) -> bool {
     let samples = call.audio().heard(Duration::from_millis(300));
     let loudest = samples.iter().map(|sample| sample.unsigned_abs()).max();
@@ -78,7 +76,7 @@ fn agent_state(api: &Api, id: &str) -> Option<String> {
     agent["state"].as_str().map(str::to_owned)
 }
 
-/// One figure of a queue.
+/// One statistic of a queue.
 fn figure(api: &Api, queue: &str, name: &str) -> Option<u64> {
     let rows = api.list("/v1/figures")?;
     let row = rows.iter().find(|row| row["queue"] == queue)?;
@@ -90,7 +88,7 @@ fn records_of(api: &Api, number: &str) -> Option<Vec<Value>> {
     Some(rows.filter(|row| row["from"] == number).collect())
 }
 
-/// Prints the median and the largest of some times.
+/// Prints the median and maximum of `times`, and records the maximum.
 fn show(what: &str, mut times: Vec<Duration>) {
     times.sort();
     let ms = |time: Option<&Duration>| time.map_or(0.0, |time| time.as_secs_f64() * 1_000.0);
@@ -367,7 +365,7 @@ fn answer_at_the_end_of_its_offer_has_one_outcome() {
     });
     let api = cluster.any_api();
     let agents = device(65, 6_065);
-    // Each at an address of its own, since a stranger's address has few calls at a time.
+    // One address per caller, because concurrent guest calls are limited per address.
     let callers: Vec<Phone> = (0..RACERS)
         .map(|n| {
             let address = IpAddr::from([127, 0, 1, u8::try_from(n + 1).expect("small")]);

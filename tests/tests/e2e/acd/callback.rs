@@ -1,15 +1,14 @@
-//! Callbacks with real phones: requested by key, dialled when an agent is free or has answered,
-//! and withdrawn.
+//! Callbacks with real phones: requested by DTMF, dialled customer-first or agent-first, and cancelled.
 
 use serde_json::Value;
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
 
-/// The frequency of the exchange's ringing tone.
+/// Ringback tone frequency.
 const RINGING_HZ: u32 = 425;
 
-/// A cluster whose queue offers callbacks by key 1, with further lines for the site.
+/// Starts a cluster whose queue offers a callback on DTMF 1. `settings` holds extra TOML for that queue.
 fn cluster(words: &str) -> Cluster {
     Cluster::single_with("basic.toml", |folder| {
         let file = folder.join("basic.toml");
@@ -20,7 +19,7 @@ fn cluster(words: &str) -> Cluster {
     })
 }
 
-/// A phone calls the queue and requests a callback by key. Returns the callback.
+/// Calls the queue, requests a callback by DTMF and returns the callback.
 fn take(cluster: &Cluster, caller: &Phone) -> Value {
     let call = caller.call(cluster.service(0), "4008");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
@@ -32,7 +31,7 @@ fn take(cluster: &Cluster, caller: &Phone) -> Value {
     eventually(DEADLINE, "the callback stands", || cluster.any_api().list("/v1/callbacks")?.first().cloned())
 }
 
-/// An agent signs in by feature code.
+/// Signs an agent in by feature code.
 fn sign_in(cluster: &Cluster, agent: &Phone) {
     let code = agent.call(cluster.service(1), "*11");
     assert!(code.answered(DEADLINE), "{:?}", code.view());
@@ -104,7 +103,7 @@ fn a_callback_is_taken_back_by_command_and_by_calling_again() {
     let again = api.delete(&format!("/v1/callbacks/{id}"));
     assert_eq!(again.map(|answer| answer.status), Ok(404));
 
-    // No agent is signed in while the customer requests a callback again and then calls.
+    // Keep the agent paused while the customer requests another callback and then calls again.
     let (exit, ..) = cluster.command(&["agent", "pause", "a2"]);
     assert_eq!(exit, 0);
     take(&cluster, &caller);
@@ -157,7 +156,7 @@ fn an_agent_is_rung_first_hears_it_ring_and_then_the_customer() {
     });
     assert_eq!(rests["attempts"], 1, "{rests:#}");
 
-    // Second attempt: both talk.
+    // Second attempt: the call connects.
     let offer = agent.incoming(2, DEADLINE).expect("the agent is asked again");
     offer.answer();
     let back = caller.incoming(2, DEADLINE).expect("the customer is dialled again");
@@ -173,7 +172,7 @@ fn an_agent_is_rung_first_hears_it_ring_and_then_the_customer() {
     });
     assert_eq!(records[0]["disposition"], "no_answer", "{:#}", records[0]);
     for record in &records {
-        // The customer has not called, but was called.
+        // A callback is outbound, so the customer is the callee.
         assert_eq!((&record["from"], &record["to"]), (&stands["to"], &stands["number"]));
     }
     assert_eq!(records[1]["disposition"], "answered", "{:#}", records[1]);

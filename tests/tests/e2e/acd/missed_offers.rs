@@ -1,5 +1,5 @@
-//! An agent does not answer offers: the agent is paused with the number of missed offers, and
-//! supervisors see an alarm wherever they look. One key ends that. Callers keep their positions.
+//! Ring-no-answer: an agent who misses offers is auto-paused with the miss count as the reason, and supervisors see an
+//! alarm in every interface. One feature code makes the agent ready again. Callers keep their positions.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -11,11 +11,11 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::terminal::Terminal;
 
 const CODE: &str = "SW0612";
-/// How long an agent who missed a caller is not offered that caller again, plus one offer. If
-/// nothing rings within this time, the paused agent gets no offers.
+/// The cool-down before a missed caller is re-offered to the same agent, plus one offer. If nothing rings within this
+/// time, the paused agent gets no offers.
 const QUIET: Duration = Duration::from_secs(8);
 
-/// Offers ring for two seconds, and an agent is paused after two missed in a row.
+/// Offers ring for two seconds, and an agent is paused after two consecutive misses.
 fn start() -> Cluster {
     Cluster::start_with("basic.toml", |folder| {
         let file = folder.join("basic.toml");
@@ -50,14 +50,14 @@ fn command(cluster: &Cluster, arguments: &[&str]) {
     assert_eq!(code, 0, "{arguments:?}: {err}");
 }
 
-/// Dials a feature code, and waits for its confirmation and the exchange's BYE.
+/// Dials a feature code and waits for the confirmation and the PBX's BYE.
 fn feature_code(phone: &Phone, server: SocketAddr, code: &str) {
     let call = phone.call(server, code);
     assert!(call.answered(DEADLINE), "{code}: {:?}", call.view());
     call.ended(DEADLINE).expect("the exchange hangs up");
 }
 
-/// A caller who waits and hears music.
+/// Calls the queue and waits for music on hold.
 fn wait_in_queue(cluster: &Cluster, phone: &Phone, at: usize) -> Call {
     let call = phone.call(cluster.service(at), "4008");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
@@ -73,15 +73,14 @@ fn places(cluster: &Cluster) -> Vec<(String, u64)> {
     places
 }
 
-/// The alarms in the interface.
+/// The missed-offer alarms reported by the API.
 fn alarms(cluster: &Cluster) -> Option<Vec<Value>> {
     let overview = cluster.any_api().get("/v1/overview").ok()?.json;
     let alarms = overview["alarms"].as_array()?;
     Some(alarms.iter().filter(|alarm| alarm["code"] == CODE).cloned().collect())
 }
 
-/// Checks that the alarm is gone everywhere. There may be others, since callers wait and no
-/// agent is free.
+/// Asserts that the alarm has cleared everywhere. Others may remain, since callers are waiting and no agent is free.
 fn is_quiet(cluster: &Cluster) {
     eventually(DEADLINE, "the alarm is over", || alarms(cluster)?.is_empty().then_some(()));
     eventually(DEADLINE, "no check names it", || {
@@ -100,7 +99,7 @@ fn is_alarmed(cluster: &Cluster) {
     assert!(out.contains(CODE) && out.contains("missed 2"), "{out}");
 }
 
-/// Two callers wait, and the agent lets both ring without an answer.
+/// Lets two consecutive offers ring out, and returns the callers' numbers.
 fn miss_two(agent_phone: &Phone, from: usize) -> Vec<String> {
     (from..from + 2)
         .map(|n| {

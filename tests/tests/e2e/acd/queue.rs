@@ -1,4 +1,4 @@
-//! The queue behind 4008: one caller and two agents try everything, then many callers.
+//! The queue at 4008: a full walk-through with one caller and two agents, and a run with many callers.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -12,7 +12,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::sipp::Sipp;
 use strowger_tests::terminal::Terminal;
 
-/// The callers in the second test.
+/// Number of callers in the multi-caller test.
 const CALLERS: usize = 50;
 
 fn agent_state(api: &Api, id: &str) -> Option<String> {
@@ -27,7 +27,7 @@ fn wait_state(api: &Api, id: &str, state: &str) {
     });
 }
 
-/// Dials a feature code, and hangs up as soon as its tone comes.
+/// Dials a feature code and hangs up as soon as the confirmation tone starts.
 fn feature_code(phone: &Phone, server: SocketAddr, code: &str) {
     let call = phone.call(server, code);
     assert!(call.answered(DEADLINE), "{code}: {:?}", call.view());
@@ -36,7 +36,7 @@ fn feature_code(phone: &Phone, server: SocketAddr, code: &str) {
     call.ended(DEADLINE).expect("the call ends");
 }
 
-/// Dials a feature code, and hears all of the confirmation until the exchange's BYE.
+/// Dials a feature code and lets the confirmation play until the PBX sends BYE.
 fn whole_confirmation(phone: &Phone, server: SocketAddr, code: &str) {
     let call = phone.call(server, code);
     assert!(call.answered(DEADLINE), "{code}: {:?}", call.view());
@@ -118,7 +118,7 @@ fn one_caller_and_two_agents_through_everything() {
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
-/// The figures of one queue, from a list or from an object that contains one.
+/// Extracts one queue's stats from an array of queues, or from an object that contains one.
 fn figures_of(figures: &Value, queue: &str) -> Option<Value> {
     let rows = figures.as_array().or_else(|| figures["queues"].as_array())?;
     let fits = |row: &&Value| ["queue", "name"].iter().any(|key| row[*key] == queue);
@@ -155,8 +155,8 @@ fn a_crowd_is_served_in_order_and_counted_once() {
     assert!(rows.iter().all(|row| row["disposition"] == "answered"), "{rows:#?}");
     let time = |row: &Value, name: &str| row[name].as_str().unwrap_or_default().to_owned();
     rows.sort_by_key(|row| time(row, "queued_at"));
-    // Callers enter the queue 50 ms apart. An answer follows its offer after 50 ms and the
-    // reaction time of two processes, so neighbours may change places, but no others.
+    // Callers enter the queue 50 ms apart. An answer follows its offer by 50 ms plus the latency of two processes, so
+    // only callers close together in the queue may be reordered.
     let order: Vec<usize> = {
         let mut by_answer: Vec<(String, usize)> =
             rows.iter().enumerate().map(|(place, row)| (time(row, "answered_at"), place)).collect();
@@ -220,7 +220,7 @@ fn a_crowd_is_served_in_order_and_counted_once() {
     let is_row = |line: &str| line.starts_with('▸') && line.contains(&level);
     let shown = console.wait(DEADLINE, |text| text.contains("2 Queues") && text.lines().any(is_row));
     assert!(shown.is_some(), "{level}:\n{}", console.text());
-    // Opened, the queue has its callers, agents and, at the end, its figures.
+    // The queue's detail view lists its callers and agents, with the stats at the bottom.
     console.send("\r");
     console.send("G");
     let text = console.wait(DEADLINE, |text| {

@@ -1,5 +1,5 @@
-//! Calling again, with real phones: a caller who hangs up while waiting and calls again soon
-//! gets the old queue position, even if the node of the first call has died.
+//! Redial with real phones: a caller who abandons and calls back soon regains the queue position, even if the node that
+//! handled the first call has crashed.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -10,13 +10,13 @@ use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
 
 const AGENT_HZ: u32 = 700;
-/// How long the queue behind 4010 keeps a position.
+/// How long the queue at 4010 reserves a position.
 const BRIEF: Duration = Duration::from_secs(2);
 const A: &str = "5550010";
 const B: &str = "5550020";
 
-/// The queue behind 4008 keeps positions for a minute, which is the default; the one behind
-/// 4009 keeps none, the one behind 4010 only briefly.
+/// The queue at 4008 reserves positions for the default of one minute, the one at 4009 not at all, and the one at 4010
+/// only briefly.
 fn start() -> Cluster {
     Cluster::start_with("basic.toml", |folder| {
         let file = folder.join("basic.toml");
@@ -30,7 +30,7 @@ fn start() -> Cluster {
                  redial_s = {keeps_s}\n"
             ));
         }
-        // Positions are kept only for callers whose number is proved.
+        // Positions are reserved only for callers with a verified number.
         text.push_str(
             "\n[[trunk]]\nname = \"town\"\ndestinations = [\"sip:127.0.0.82:5070\"]\n\
              sources = [\"127.0.0.82/31\"]\nauth = \"ip\"\nchannels = 30\nqualify_s = 0\n",
@@ -86,7 +86,7 @@ fn wait_position(cluster: &Cluster, from: &str, place: Option<u64>) {
     eventually(DEADLINE, &format!("{from} stands at {place:?}"), || (position(cluster, from) == place).then_some(()));
 }
 
-/// Calls `number` through service address `at`, and waits until the music plays.
+/// Calls `number` through the service address with index `service`, and waits for music on hold.
 fn call(cluster: &Cluster, phone: &Phone, at: usize, number: &str) -> Call {
     let call = phone.call(cluster.service(at), number);
     assert!(call.answered(DEADLINE), "{:?}", call.view());
@@ -118,7 +118,7 @@ fn redial(
         let view = one.ended(DEADLINE).expect("served and hung up on");
         assert!(view.ended_by_peer, "{view:?}");
     }
-    // The positions shown and the order of service must agree.
+    // The reported positions must match the order of service.
     let expected = if places[0] < places[1] { [A, B] } else { [B, A] };
     assert_eq!(served, expected, "{places:?}");
     served

@@ -1,5 +1,5 @@
-//! Four queues share fifty agents, callers are always waiting, and nodes die. No agent has two
-//! callers, no caller two agents, and every call has one record.
+//! Four saturated queues share fifty agents while nodes are killed. No agent gets two callers, no caller gets two
+//! agents, and every call has exactly one CDR.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -16,17 +16,17 @@ const AGENTS: usize = 50;
 const QUEUES: [&str; 4] = ["orders", "support", "billing", "gold"];
 /// Gaps that begin within this time after a kill are listed separately.
 const AFTERMATH_S: f64 = 2.0;
-/// SIPp is not awaited longer than this: it never ends a call whose answer was lost.
+/// Bounds the wait for SIPp, which never ends a call whose answer was lost.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 /// The size of a run.
 struct Load {
-    /// Callers in each queue at a time.
+    /// Concurrent callers per queue.
     together: u32,
-    /// Calls to each queue.
+    /// Total calls per queue.
     calls: u32,
     talk: Duration,
-    /// Time from the first call to the first kill, and from a node's return to the next kill.
+    /// Delay from the first call to the first kill, and from each restart to the next kill.
     pause: Duration,
     kills: u32,
 }
@@ -46,7 +46,7 @@ fn agents_in(cluster: &Cluster, state: &str) -> Option<usize> {
     Some(fits.count())
 }
 
-/// Starts callers of all queues, each queue through another service address.
+/// Starts the callers for every queue, each through a different service address.
 fn callers(cluster: &Cluster, load: &Load) -> Vec<Running> {
     (0..4u16)
         .map(|queue| {
@@ -63,8 +63,7 @@ fn callers(cluster: &Cluster, load: &Load) -> Vec<Running> {
         .collect()
 }
 
-/// Kills the leader and another node in turn while calls arrive. Returns the times of the
-/// kills.
+/// Alternately kills the leader and a follower while calls arrive. Returns the kill timestamps.
 fn kill_in_turn(cluster: &mut Cluster, load: &Load) -> Vec<f64> {
     let mut kills = Vec::new();
     for turn in 0..load.kills {
@@ -80,7 +79,7 @@ fn kill_in_turn(cluster: &mut Cluster, load: &Load) -> Vec<f64> {
     kills
 }
 
-/// Finds legs in the records that one agent answered at the same time.
+/// Finds overlapping answered legs of the same agent in the CDRs.
 fn overlaps(records: &[Value]) -> Vec<String> {
     let mut talks: BTreeMap<&str, Vec<(&str, &str, &str)>> = BTreeMap::new();
     for record in records {
@@ -107,7 +106,7 @@ fn overlaps(records: &[Value]) -> Vec<String> {
     found
 }
 
-/// The legs of a record that an agent answered.
+/// The legs of a CDR that an agent answered.
 fn answered_out(record: &Value) -> impl Iterator<Item = &Value> {
     let legs = record["legs"].as_array().into_iter().flatten();
     legs.filter(|leg| leg["direction"] == "out" && !leg["answered_at"].is_null())
@@ -137,7 +136,7 @@ fn figures_add_up(cluster: &Cluster, records: &[Value]) {
         );
         let sum: u64 = parts.iter().map(|name| value(name)).sum();
         assert_eq!(value("offered"), sum, "{row:#}");
-        // A caller whose agent's phone dies in the talk waits again, and is answered twice.
+        // A caller whose agent's phone fails mid-call is requeued, and so is answered twice.
         let counted = records.iter().filter_map(|record| record["counted"].as_array());
         let answered = counted.flatten().filter(|fact| {
             let figures = fact["figures"].as_array();
@@ -148,7 +147,7 @@ fn figures_add_up(cluster: &Cluster, records: &[Value]) {
     }
 }
 
-/// Prints how long free agents waited for the next caller, with those after a kill apart.
+/// Prints how long free agents waited for their next offer, listing gaps after a kill separately.
 fn print_gaps(agent_calls: &AgentCalls, kills: &[f64]) {
     let disturbed = |at: f64| kills.iter().any(|kill| (0.0..AFTERMATH_S).contains(&(at - kill)));
     let (after, quiet): (Vec<Gap>, Vec<Gap>) = agent_calls.gaps.iter().copied().partition(|gap| disturbed(gap.at));
@@ -223,8 +222,7 @@ fn centre(load: &Load) {
 
     let agent_calls = AgentCalls::read(&agents.messages());
     print_gaps(&agent_calls, &kills);
-    // If an agent's node died, the phone learns of the call's end from another node, perhaps after
-    // the next call.
+    // If an agent's node crashed, the BYE comes from another node and may arrive after the next offer.
     let (told, double): (Vec<_>, Vec<_>) =
         agent_calls.doubles.iter().partition(|one| kills.iter().any(|at| (0.0..AFTERMATH_S).contains(&(one.at - at))));
     println!(

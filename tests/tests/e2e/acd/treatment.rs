@@ -1,4 +1,4 @@
-//! Waiting callers: the audio they hear, the keys they press, and the effects of these.
+//! Queue treatment: music on hold, announcements and DTMF options for waiting callers.
 
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
@@ -9,12 +9,11 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::tone;
 
 const ADVERT_HZ: u32 = 1_200;
-/// The part of the audio that is examined at once, and the largest share of a single tone in
-/// speech.
+/// The analysis window, and the maximum energy ratio of a single tone in speech.
 const GLANCE: Duration = Duration::from_millis(300);
 const TONE_SHARE_MAX: f64 = 0.3;
 
-/// True if the last part of the audio was sound, and neither of these tones.
+/// Whether the samples are audible and dominated by neither of `tones`.
 fn is_speech(samples: &[i16], tones: [u32; 2]) -> bool {
     if samples.len() < 2_400 {
         return false;
@@ -60,7 +59,7 @@ fn waiting_caller_hears_position_and_leaves_by_key() {
         (own["queue"] == queue).then(|| own["position"].as_u64()).flatten()
     };
     assert_eq!(place("main"), Some(1), "the place is kept");
-    // The other way in which phones report a key press.
+    // DTMF via SIP INFO.
     assert_eq!(call.info("application/dtmf-relay", "Signal=2\r\nDuration=160\r\n"), Some(200));
     audio.dial("0");
     eventually(DEADLINE, "he waits in the other queue", || place("second"));
@@ -84,7 +83,7 @@ fn waiting_caller_hears_position_and_leaves_by_key() {
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
-/// The tone of the music whose file one node does not have at first.
+/// Frequency of the music whose file is initially missing on one node.
 const LATER_HZ: u32 = 900;
 
 #[test]

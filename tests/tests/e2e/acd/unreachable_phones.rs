@@ -1,5 +1,4 @@
-//! Phones that stop answering while they are registered, and the explanation of a choice among
-//! agents with skills.
+//! Registered phones that stop responding, and the explanation of skills-based routing decisions.
 
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
@@ -85,7 +84,7 @@ fn agent_with_silent_phone_gets_no_offers_until_it_answers() {
     assert_eq!(offers(), Some(0), "nobody is offered to a silent phone");
     assert_eq!(phones[2].calls().len(), 0, "nor to who lacks the skill");
 
-    // The second agent signs in and is paused: suitable, but not available.
+    // The second agent signs in and is then paused: qualified, but unavailable.
     command(&cluster, &["agent", "sign-in", "a2"]);
     let rung = phones[1].incoming(0, DEADLINE).expect("the next is offered");
     wait_state(&cluster, "a2", "offered");

@@ -22,7 +22,7 @@ use crate::backup::snapshot::{MAILBOX, flip, hears_message, leave_message, phone
 const RECORDED: &str =
     "[[number]]\nnumber = \"4001\"\ntarget = \"extension:1002\"\nrecord = \"always\"\npublic = true\n";
 
-/// What survives the cluster: the archive, the key and the `[backup]` settings.
+/// Everything that survives the loss of the cluster: the archive, the key and the `[backup]` settings.
 pub(crate) struct Offsite {
     folder: TempDir,
     environment: Vec<(String, String)>,
@@ -46,7 +46,7 @@ impl Offsite {
         self.environment.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect()
     }
 
-    /// Takes the plain backup `first`.
+    /// Saves the key by taking a one-off backup into `first`.
     pub(crate) fn save_key(&self, cluster: &Cluster) {
         succeeds(verb(
             "backup",
@@ -250,7 +250,7 @@ fn a_broken_archive_is_named_and_not_restored_as_whole() {
     for time in ["2001-01-01 00:00", "2101-01-01 00:00"] {
         fails(offsite.restore("node", &["--until", time]), &["SW0472"]);
     }
-    // A build that decides differently.
+    // Simulates a build whose state machine diverges.
     let mut other = programs::strowgerd();
     other.env("STROWGER_PANIC_POINT", "command Crm.Import").args([
         "restore",

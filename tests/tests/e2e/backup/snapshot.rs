@@ -1,4 +1,4 @@
-//! A backup of a running cluster, and a new cluster made from it.
+//! Backing up a running cluster, and restoring the backup as a new cluster.
 
 use std::fmt::Write as _;
 use std::io::Write as _;
@@ -15,9 +15,9 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::process::Process;
 use strowger_tests::single::{Single, strowgerd, timed};
 
-/// The voice of all phones here.
+/// The tone that every phone in this module sends.
 const VOICE_HZ: u32 = 440;
-/// A mailbox, and a number for it.
+/// A mailbox, and a number that routes to it.
 pub(crate) const MAILBOX: &str = r#"
 [[mailbox]]
 extension = "1004"
@@ -33,11 +33,11 @@ pub(crate) fn phone(last: u8, user: &str, password: &str) -> Phone {
     Phone::new(address, user, password, VOICE_HZ)
 }
 
-/// Speaks into the mailbox for some seconds, and waits until the message is saved.
+/// Leaves a voicemail of a few seconds and waits until it is saved.
 pub(crate) fn leave_message(caller: &Phone, cluster: &Cluster) {
     let call = caller.call(cluster.service(0), "4000");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    // Behind the greeting.
+    // Skip the greeting.
     call.audio().dial("#");
     std::thread::sleep(Duration::from_millis(3_500));
     call.audio().dial("#");
@@ -49,12 +49,12 @@ pub(crate) fn leave_message(caller: &Phone, cluster: &Cluster) {
     call.ended(DEADLINE).expect("the call ends");
 }
 
-/// Calls the mailbox of this phone, whose message must be heard.
+/// Retrieves this phone's voicemail and asserts that the message plays.
 pub(crate) fn hears_message(owner: &Phone, server: SocketAddr) {
     assert_eq!(owner.register(server, 600), Some(200));
     let call = owner.call(server, "*97");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    // Behind the count, and behind the number of the caller.
+    // Skip the message count and the caller's number.
     call.audio().dial("11");
     let heard = call.wait(DEADLINE, |_| call.audio().hears(VOICE_HZ));
     assert!(heard.is_some(), "{:?}", call.audio().counts());
@@ -133,13 +133,13 @@ fn a_backup_of_a_running_cluster_becomes_another_one() {
     let daily = folder.path().join("new/daily");
     let added = verb("backup", &own, &["--keep", "3", "--to", text(&daily)]);
     assert_eq!(added.0, 0, "the folders are made: {}", added.2);
-    // The backup has disturbed no call.
+    // The backup did not disturb any call.
     assert!(talking.view().ended.is_none() && waiting.view().ended.is_none());
     talking.hang_up();
     talking.ended(DEADLINE).expect("the call ends");
     cluster.stop();
 
-    // An incomplete backup is refused, and the file named.
+    // A corrupt backup is rejected, and the error names the file.
     let blob = std::fs::read_dir(to.join("blobs")).expect("sound files").next();
     let blob = blob.expect("one").expect("listed").path();
     for victim in [to.join("rows"), to.join("manifest.json"), blob] {
@@ -242,13 +242,13 @@ pub(crate) fn invite(api: &strowger_tests::api::Api) -> (String, Value) {
     })
 }
 
-/// Customers in one file, and the size of their texts in bytes.
+/// Customers per import file, and the number and size of their text fields.
 const FILE_ROWS: u64 = 100_000;
 const FIELDS: usize = 7;
 const FIELD_BYTES: usize = 1_000;
 const ROW_BYTES: u64 = (FIELDS * FIELD_BYTES) as u64;
 
-/// Writes customers whose fields can hardly be compressed.
+/// Writes customers with random, poorly compressible fields.
 fn large_customers(path: &Path, from: u64, dice: &mut Dice) {
     let file = std::fs::File::create(path).expect("a temporary folder is writable");
     let mut file = std::io::BufWriter::new(file);

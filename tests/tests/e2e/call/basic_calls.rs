@@ -1,5 +1,4 @@
-//! Two phones at different nodes: audio in both directions, hold and resume, one record of the
-//! call.
+//! Calls between phones on different nodes: two-way audio, hold and resume, and one CDR per call.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -11,7 +10,7 @@ use strowger_tests::latency;
 use strowger_tests::phone::{Phase, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-/// The exchange promises that a record appears at every node this long after the call.
+/// A CDR must be visible on every node within this time after the call ends.
 const RECORD_MAX: Duration = Duration::from_secs(1);
 
 /// A service address that node `number` holds.
@@ -24,7 +23,7 @@ fn address_of_node(cluster: &Cluster, number: u64) -> SocketAddr {
         .unwrap_or_else(|| panic!("node {number} holds no service address"))
 }
 
-/// Waits until there is exactly one record from `from`, the same at every node.
+/// Waits until every node has the same single CDR from `from`.
 fn the_record(cluster: &Cluster, from: &str) -> Value {
     let fitting = |rows: Vec<Value>| -> Vec<Value> {
         rows.into_iter().filter(|row| row["from"].as_str().is_some_and(|f| f.contains(from))).collect()
@@ -196,7 +195,7 @@ fn a_phone_that_unregisters_or_moves_is_found_where_it_is() {
     let began = Instant::now();
     let call = caller.call(cluster.service(2), "1007");
     assert_eq!(call.ended(DEADLINE).and_then(|view| view.status), Some(486));
-    // A phone that is alone has four seconds to say that it is there.
+    // Must beat the four seconds that a sole contact gets to respond.
     latency::record("busy", began.elapsed(), Duration::from_secs(3));
 
     println!("sent to a wrong number by one phone, while the other one is unplugged");
@@ -204,7 +203,7 @@ fn a_phone_that_unregisters_or_moves_is_found_where_it_is() {
     let began = Instant::now();
     let call = caller.call(cluster.service(2), "1007");
     assert_eq!(call.ended(DEADLINE).and_then(|view| view.status), Some(480));
-    // One that was silent before has two.
+    // A contact that was unresponsive before gets only two seconds.
     latency::record("unavailable", began.elapsed(), Duration::from_secs(2));
     latency::measure(RECORD_MAX, "the record names the number", || {
         let rows = cluster.api(2).cdrs()?;

@@ -1,4 +1,4 @@
-//! Phones whose program dies in a talk, and a phone that changes its call without pause.
+//! Phones that crash mid-call, and a phone that floods its call with re-INVITEs.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use strowger_tests::sipp::{Running, Sipp};
 
 use crate::failover::reinvite::hears;
 
-/// The other party is told within this time.
+/// The surviving party is released within this time.
 const HALF_A_MINUTE: Duration = Duration::from_secs(30);
 
 const AT_ONCE: Policy = Policy::Answer { after: Duration::ZERO, talk: None };
@@ -22,8 +22,8 @@ fn phone(cluster: &Cluster, user: &str, tone_hz: u32) -> Phone {
     phone
 }
 
-/// The program of a phone crashes and is back at once, at the same port: it answers OPTIONS, and knows no
-/// call.
+/// Simulates a phone that crashes and restarts immediately on the same port: it answers OPTIONS, but has lost its
+/// dialogs.
 fn restarted(cluster: &Cluster, phone: Phone) -> Phone {
     let (address, user, hz) = (phone.address(), phone.user().to_owned(), phone.tone_hz());
     drop(phone);
@@ -32,7 +32,7 @@ fn restarted(cluster: &Cluster, phone: Phone) -> Phone {
     again
 }
 
-/// A customer talks with an agent. Returns their phones, the agent's first, and the customer's call.
+/// Connects a customer to an agent. Returns their phones, the agent's first, and the customer's call.
 fn served(cluster: &Cluster) -> ([Phone; 2], Call) {
     let agent = phone(cluster, "1001", 620);
     agent.set_policy(AT_ONCE);
@@ -46,8 +46,8 @@ fn served(cluster: &Cluster) -> ([Phone; 2], Call) {
     ([agent, customer], call)
 }
 
-/// A caller who never sends any sound, and says nothing of what it takes. Returns it and the call at the phone that has
-/// answered.
+/// Starts a caller that never sends RTP and does not advertise its capabilities. Returns it, the callee's phone and the
+/// answered call.
 fn never_heard(cluster: &Cluster) -> (Running, Phone, Call) {
     let called = phone(cluster, "1009", 800);
     called.set_policy(AT_ONCE);
@@ -101,8 +101,8 @@ fn party_is_told_when_the_other_phone_has_died() {
     let ring = rung.incoming(0, DEADLINE).expect("it rings");
     eventually(DEADLINE, "a question to the caller", || (leaving.options_seen() > 0).then_some(()));
 
-    // Two programs are back at once. Another one stays away, and nobody takes its connections. The last
-    // one had nobody to talk to yet.
+    // Two phones restart immediately. Another stays down and refuses connections. The last one's call has not been
+    // answered yet.
     let _again = [crashing, agent].map(|phone| restarted(&cluster, phone));
     served.audio().forget();
     drop(dying);
@@ -135,7 +135,7 @@ fn phone_that_changes_its_call_without_pause_is_refused() {
     let statuses: Vec<Option<u16>> = changes.collect();
     assert!(statuses.iter().take(12).all(|one| *one == Some(200)), "{statuses:?}");
     assert!(statuses.contains(&Some(500)), "{statuses:?}");
-    // Transfers share this allowance. By now it may have room for one again.
+    // Transfers share this rate limit, which may have refilled by one request by now.
     let refused = (0..3).any(|_| call.refer("999") == Some(500));
     assert!(refused, "a transfer is refused too");
     assert_eq!(call.view().phase, Phase::Up);

@@ -1,5 +1,4 @@
-//! Callers whose INVITE has no SDP offer (RFC 3261 §13.2.1): the exchange sends the offer in
-//! its 200, and the ACK answers it.
+//! Late offer (RFC 3261 §13.2.1): the INVITE has no SDP, so the PBX offers in its 200 and the ACK carries the answer.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -40,8 +39,8 @@ fn call_without_sdp_offer_outlives_its_node() {
     wait.wait(DEADLINE, |_| wait.audio().hears(GREETING_HZ)).expect("he is greeted");
     wait.wait(DEADLINE, |_| wait.audio().hears(MUSIC_HZ)).expect("then there is music");
 
-    // If the next owner had to answer again, another ACK would tell it the caller's SDP. Without one,
-    // it has to know that from the dead node.
+    // If the new owner had to answer again, another ACK would give it the caller's SDP. Withholding ACKs forces it to
+    // rely on the dead node's state.
     caller.withhold_acks(true);
     waiting.withhold_acks(true);
     for end in [&talk, &other, &wait] {

@@ -31,7 +31,7 @@ impl MovedCall {
         };
         let (wifi, mobile) = (phone(1, 1003, ROAMER_HZ), phone(2, 1003, ROAMER_HZ));
         let desk_phone = phone(3, 1013, DESK_HZ);
-        // The callee registers at another node than the call's owner, which relays its requests.
+        // The callee registers on a node other than the call's owner, so its requests are relayed.
         let register = |phone: &Phone, is_caller: bool, cseq: &str| {
             let contact = format!("<sip:{}@{}>", phone.user(), phone.address());
             let headers = [("Contact", &*contact), ("Call-ID", phone.user()), ("CSeq", cseq)];

@@ -1,4 +1,4 @@
-//! Phones over TCP and TLS: their connections are lost with their node, their calls are not.
+//! Phones over TCP and TLS lose their connections when their node fails, but keep their calls.
 
 use std::net::{IpAddr, SocketAddr, TcpListener};
 use std::time::{Duration, Instant};
@@ -12,7 +12,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::sipp::Sipp;
 
 fn address_of(cluster: &Cluster, node: u64) -> SocketAddr {
-    // A node that was restarted gets some addresses back after a while.
+    // A restarted node takes a while to get addresses back.
     eventually(DEADLINE, "the node holds an address", || {
         let mut held = cluster.sip().iter();
         held.find(|address| cluster.holder(**address) == node).copied()
@@ -30,8 +30,8 @@ fn records(cluster: &Cluster, node: u64) -> Vec<Value> {
     cluster.api(node).cdrs().unwrap_or_default()
 }
 
-/// Two phones over TCP or TLS talk through a node that is killed. They still hear each other, and
-/// hold, resume and hang up over new connections.
+/// Kills the node that carries a call between two TCP or TLS phones. Audio continues, and hold, resume and BYE work
+/// over new connections.
 fn outlives_its_node(cluster: &mut Cluster, [from, to]: [&str; 2], transport: &str, caller_leaves: bool) {
     let victim = cluster.leader();
     let survivor = victim % 3 + 1;
@@ -114,8 +114,8 @@ fn outlives_its_node(cluster: &mut Cluster, [from, to]: [&str; 2], transport: &s
     cluster.restart(victim);
 }
 
-/// A phone over TCP that has not registered since its node died can be called all the same, again and again: it
-/// listens at the port in its Contact.
+/// A TCP phone that has not re-registered since its node failed can still be called, repeatedly, at the port in its
+/// Contact.
 fn is_called_where_it_listens(cluster: &Cluster, node: u64, user: &str) {
     let own = IpAddr::from([127, 0, 0, 74]);
     let caller = Phone::new(own, "1001", &cluster.password("1001"), 440);
@@ -124,7 +124,7 @@ fn is_called_where_it_listens(cluster: &Cluster, node: u64, user: &str) {
         let began = Instant::now();
         let talk = caller.call(server, user);
         assert!(talk.answered(DEADLINE), "{:?}", talk.view());
-        // The caller does not wait until the phone has come back.
+        // The caller does not have to wait for the phone to reconnect.
         latency::record("  the phone is called", began.elapsed(), Duration::from_secs(3));
         talk.hang_up();
         eventually(DEADLINE, "the call is over", || {
@@ -134,8 +134,8 @@ fn is_called_where_it_listens(cluster: &Cluster, node: u64, user: &str) {
     }
 }
 
-/// A phone over TCP is called while its service address moves to another living node. It connects to that one at
-/// once, and must not be refused.
+/// Calls a TCP phone while its service address moves to another live node. The phone reconnects immediately, and must
+/// not be refused.
 fn is_called_while_its_address_moves(cluster: &Cluster, user: &str) {
     eventually(DEADLINE, "the addresses are where they stay", || {
         let nodes = cluster.any_api().list("/v1/nodes")?;
@@ -163,17 +163,16 @@ fn is_called_while_its_address_moves(cluster: &Cluster, user: &str) {
 #[test]
 fn calls_over_lost_connections_outlive_their_node() {
     let mut cluster = Cluster::start("basic.toml");
-    // Nobody can connect to a phone over TLS: the one that is told of the end has come back before.
+    // The PBX cannot open a connection to a TLS phone, so the BYE goes to the phone that has already reconnected.
     outlives_its_node(&mut cluster, ["1003", "1004"], "tls", true);
     outlives_its_node(&mut cluster, ["1005", "1006"], "tcp", false);
     is_called_while_its_address_moves(&cluster, "1007");
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
-/// A phone over TCP has registered at one node and is in a call of another. Its node dies, and
-/// the port of its old connection is closed. The phone must be told the end of the call at the
-/// address in its Contact, whether the call ends before the service address has moved or
-/// afterwards.
+/// A TCP phone is registered on one node and in a call owned by another. Its node is killed, and its old connection's
+/// port is closed. The BYE must reach its Contact address, whether the call ends before or after the service address
+/// has moved.
 fn is_told_of_the_end(cluster: &mut Cluster, user: &str, at_once: bool) {
     let victim = 3;
     let (calls_at, server) = (address_of(cluster, 1), address_of(cluster, victim));
@@ -181,7 +180,7 @@ fn is_told_of_the_end(cluster: &mut Cluster, user: &str, at_once: bool) {
     let host = IpAddr::from([127, 0, 0, 73]);
     let port = if at_once { 6_400 } else { 6_300 };
     let contact = SocketAddr::new(host, port);
-    // The connection over which it registered is closed before it is called.
+    // The connection used for REGISTER is closed before the call arrives.
     let registration = Sipp::new("register", SocketAddr::new(host, port + 1))
         .tcp()
         .to(server, "0")

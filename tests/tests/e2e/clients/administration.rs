@@ -153,7 +153,7 @@ fn every_template_applies_and_passes_its_flow_tests() {
         cli.shows("site get script", template);
         cli.shows("ivr test welcome --keys 1", "客服");
     }
-    // These extensions take the usual parking numbers.
+    // These extensions collide with the default parking numbers.
     cli.ok("site new front.toml --template office --extensions 700-720 --queue 客服");
     cli.ok("site apply front.toml --yes");
     cli.shows("site get park", "7008");

@@ -1,4 +1,4 @@
-//! Builds can be told apart, and those with different open feature levels refuse each other.
+//! Builds are distinguishable, and those with different open feature levels reject each other.
 
 use std::os::unix::fs::FileExt;
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! Certificate renewal and CA rotation on three nodes, under calls.
+//! Certificate renewal and CA rotation on three nodes, with calls in progress.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -127,7 +127,7 @@ fn ca_rotates_under_calls_and_a_node_crash() {
     for action in ["certificate renew", "ca rotate", "ca activate", "ca rollback", "ca retire"] {
         assert!(audit.contains(action), "{audit}");
     }
-    // SIP passwords and backups still open with the same key after a restart.
+    // SIP passwords and backups still decrypt with the same key after a restart.
     cluster.kill(2);
     cluster.restart(2);
     await_registration(&cluster, 2);

@@ -1,4 +1,4 @@
-//! The clock of a node leaps ahead by an hour while it leads.
+//! The leader's clock jumps forward by an hour.
 
 use std::net::IpAddr;
 
@@ -7,7 +7,7 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
 
-/// In the data a leap of the clock shows as a difference of at least half an hour.
+/// A clock jump would show in the data as an offset of at least half an hour.
 const HALF_HOUR_S: u64 = 1_800;
 
 #[test]

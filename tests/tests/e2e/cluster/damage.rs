@@ -1,4 +1,4 @@
-//! Damages the store and files of a node.
+//! Helpers that corrupt a node's store and files.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;
@@ -10,25 +10,23 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 const FAMILIES: [&str; 6] = ["default", "raft", "state", "crm", "crm_idx", "local"];
 
-/// The data folder of a node.
 pub fn data(cluster: &Cluster, node: u64) -> PathBuf {
     cluster.dir().join(format!("n{node}/data"))
 }
 
-/// The store under a data folder.
+/// Opens the store in a data directory.
 pub fn open(data: &Path) -> DB {
     DB::open_cf(&Options::default(), data.join("store"), FAMILIES).expect("the node is gone")
 }
 
-/// The keys of a family, in order.
+/// The keys of a column family, in order.
 pub fn keys(db: &DB, family: &str) -> Vec<Vec<u8>> {
     let handle = db.cf_handle(family).expect("family");
     let rows = db.iterator_cf(handle, IteratorMode::Start);
     rows.map(|row| row.expect("readable").0.into_vec()).collect()
 }
 
-/// Flips one bit in the middle of a value. The store's own checksum is written anew, so it
-/// matches.
+/// Flips one bit in the middle of a value. RocksDB recomputes its own checksum, so that one still matches.
 pub fn flip(db: &DB, family: &str, key: &[u8]) {
     let handle = db.cf_handle(family).expect("family");
     let mut value = db.get_cf(handle, key).expect("readable").expect("there");

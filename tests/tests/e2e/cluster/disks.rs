@@ -1,5 +1,5 @@
-//! Faulty disks under a running cluster: I/O errors, a torn write, damage in the log, lost and
-//! old data. The node is fenced off or repairs itself, and nothing acknowledged is lost.
+//! Disk faults in a running cluster: I/O errors, torn writes, log corruption, and lost or stale data. The node is
+//! fenced or recovers, and no acknowledged write is lost.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -13,7 +13,7 @@ use strowger_tests::poll::{DEADLINE, eventually, within_time};
 use strowger_tests::process::is_gone;
 use strowger_tests::programs;
 
-/// Writes of a client that were acknowledged: extensions that it imported, one at a time.
+/// A client's acknowledged writes: extensions imported one at a time.
 struct History<'a> {
     cluster: &'a Cluster,
     acknowledged: Vec<String>,
@@ -57,7 +57,7 @@ impl<'a> History<'a> {
     }
 }
 
-/// An alarm with this code, as node `asked` reports it.
+/// Waits until `node` reports an alarm with this code, and returns it.
 pub fn alarm(cluster: &Cluster, asked: u64, code: &str) -> Value {
     eventually(DEADLINE, code, || {
         let overview = cluster.api(asked).get("/v1/overview").ok()?.json;
@@ -66,7 +66,7 @@ pub fn alarm(cluster: &Cluster, asked: u64, code: &str) -> Value {
     })
 }
 
-/// Waits until the others have taken the addresses of `node`.
+/// Waits until `node` is declared down and its addresses have moved to the other nodes.
 pub fn declared_down(cluster: &Cluster, node: u64) {
     let other = cluster.api(node % 3 + 1);
     eventually(DEADLINE, "its addresses have moved", || {
@@ -87,7 +87,7 @@ fn others(node: u64) -> [u64; 2] {
     [node % 3 + 1, (node + 1) % 3 + 1]
 }
 
-/// The library that injects faults, compiled; `None` without a C compiler.
+/// Compiles the fault-injection shim; `None` without a C compiler.
 fn shim(folder: &Path) -> Option<PathBuf> {
     let library = folder.join("shim.so");
     let mut compile = Command::new("cc");
@@ -102,7 +102,7 @@ fn shim(folder: &Path) -> Option<PathBuf> {
     }
 }
 
-/// Starts the leader, or another node, with a disk that fails on command.
+/// Restarts the leader or a follower with the fault-injection shim, and returns its number.
 fn faulty(cluster: &mut Cluster, of_leader: bool, environment: &[(&str, &str)]) -> u64 {
     let node = if of_leader { 1 } else { follower(cluster) };
     cluster.end(node);
@@ -117,8 +117,7 @@ fn faulty(cluster: &mut Cluster, of_leader: bool, environment: &[(&str, &str)]) 
     node
 }
 
-/// Lets writes fail at a node (`eio`), or end in the middle (`torn`): at the leader if the second part of a
-/// fault is true, otherwise at another node.
+/// Injects failed (`eio`) or `torn` writes: on the leader if the fault's flag is set, otherwise on a follower.
 fn writes_fail(faults: &[(&str, bool)]) {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let Some(library) = shim(folder.path()) else {
@@ -153,7 +152,7 @@ fn writes_fail(faults: &[(&str, bool)]) {
         if fault == "eio" {
             cluster.end(node);
         }
-        // A write that was cut off was never acknowledged: the node comes back without it.
+        // A torn write was never acknowledged, so the node restarts without it.
         cluster.restart(node);
         let history = History { cluster: &cluster, acknowledged, next };
         history.check(&[1, 2, 3]);
@@ -173,7 +172,7 @@ fn writes_that_fail_at_any_node_lose_nothing_acknowledged() {
     writes_fail(&[("eio", false), ("eio", true), ("torn", false), ("torn", true)]);
 }
 
-/// Lets the disk of a node hang for a while: of the leader where true, otherwise of another node.
+/// Stalls one node's disk per round: the leader's for `true`, a follower's for `false`.
 fn disk_hangs(turns: &[bool]) {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let Some(library) = shim(folder.path()) else {
@@ -267,7 +266,7 @@ fn damaged_old_or_lost_data_are_refused_and_node_rejoins() {
     history.check(&[1, 2, 3]);
     let (mut acknowledged, next) = (history.acknowledged, history.next);
 
-    // An old copy of the data is put back.
+    // A stale copy of the data is restored.
     cluster.end(node);
     let old = home.with_file_name("old");
     let copied = Command::new("cp").arg("-a").arg(&home).arg(&old).status();
@@ -287,7 +286,7 @@ fn damaged_old_or_lost_data_are_refused_and_node_rejoins() {
     assert!(err.contains("SW0407"), "{err}");
     println!("{}", alarm(&cluster, others(node)[0], "SW0407"));
 
-    // The store is lost, the identity is kept.
+    // The store is lost, but the node identity remains.
     std::fs::remove_dir_all(home.join("store")).expect("removed");
     let (code, _, err) = cluster.run_to_its_end(node, &[]);
     println!("lost store: {}", err.trim());
@@ -301,7 +300,7 @@ fn damaged_old_or_lost_data_are_refused_and_node_rejoins() {
     assert_eq!(code, 1, "{err}");
     assert!(err.contains("SW0410"), "{err}");
 
-    // A flipped bit in the log: the last entry is read at the start, and the error names it.
+    // A flipped bit in the log: the last entry is read at start-up, and the error names it.
     std::fs::rename(&kept, &home).expect("put back");
     let db = open(&home);
     let last = entries(&db).pop().expect("a log");
@@ -312,7 +311,7 @@ fn damaged_old_or_lost_data_are_refused_and_node_rejoins() {
     assert_eq!(code, 1, "{err}");
     assert!(err.contains("SW0421") && err.contains("checksum"), "{err}");
 
-    // Removed, emptied and joined again: everything comes from the other nodes.
+    // Remove the node and join an empty one, which gets all its data from its peers.
     let api = cluster.api(others(node)[0]);
     declared_down(&cluster, node);
     let (code, _, err) = cluster.command(&["node", "remove", &node.to_string()]);

@@ -1,4 +1,4 @@
-//! A node whose copy of the state differs is found and fenced off; the others go on.
+//! A node whose replica diverges is detected and fenced; the others continue.
 
 use std::path::Path;
 
@@ -8,11 +8,11 @@ use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 
-/// The key of the queue's figures, without group and table: tenant, kind, name.
+/// The key of the queue's stats, without the group and table prefix: tenant, kind, name.
 const FIGURES: &[u8] = b"demo\0queue\0main\0";
 
-/// Adds one caller to the stored figures of the queue, with a valid checksum: the effect of a
-/// bit flipped in memory before the row is written.
+/// Adds one caller to the queue's stored stats, with a valid checksum, as if a bit had flipped in memory before the row
+/// was written.
 fn tamper(store: &Path) {
     let families = ["default", "raft", "state", "crm", "crm_idx", "local"];
     let db = DB::open_cf(&Options::default(), store, families).expect("the node is gone");
@@ -21,7 +21,7 @@ fn tamper(store: &Path) {
     let (key, sealed) =
         rows.map(|row| row.expect("readable")).find(|(key, _)| key.ends_with(FIGURES)).expect("the queue has figures");
     let mut value = sealed[..sealed.len() - 8].to_vec();
-    // The field's name with its length, then the number of callers who entered.
+    // The length-prefixed field name, which is followed by the count of queued callers.
     let name = b"\xa7entered";
     let found = value.windows(name.len()).position(|part| part == name);
     let entered = found.expect("figures count callers who entered") + name.len();

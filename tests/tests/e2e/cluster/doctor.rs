@@ -1,4 +1,4 @@
-//! `strowgerd doctor --data`: it accepts sound data and finds every kind of damage.
+//! `strowgerd doctor --data` accepts intact data and detects every kind of corruption.
 
 use std::path::Path;
 
@@ -9,7 +9,7 @@ use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 
-/// Runs it. Returns exit code, findings and standard error.
+/// Runs the check. Returns the exit code, the report and stderr.
 fn doctor(folder: &Path) -> (i32, Value, String) {
     let mut command = programs::strowgerd();
     command.args(["doctor", "--output", "json", "--data"]);
@@ -18,7 +18,7 @@ fn doctor(folder: &Path) -> (i32, Value, String) {
     (code, report, err)
 }
 
-/// The only finding.
+/// Asserts that there is exactly one finding, and returns it.
 fn only_finding(folder: &Path) -> String {
     let (code, report, err) = doctor(folder);
     assert_eq!(code, 1, "{report:#} {err}");
@@ -109,7 +109,7 @@ fn sound_data_is_fine_and_every_damage_is_found_and_named() {
     println!("{found}");
     assert!(found.contains("checksum mismatch"), "{found}");
 
-    // The node runs with a damaged sound file, and fetches an intact one.
+    // The node starts with a corrupt audio file, and fetches an intact copy.
     cluster.restart(node);
     eventually(DEADLINE, "the sound file is whole", || {
         let whole = std::fs::read(&sounds[0]).ok()?;

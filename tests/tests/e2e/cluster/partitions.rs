@@ -1,9 +1,7 @@
-//! Machines that cannot reach each other, or fall silent: a node without a majority keeps its
-//! calls and takes no new ones. What it observed is merged when the machines are connected
-//! again, and a call moves only once.
+//! Network partitions and frozen hosts: a node without quorum keeps its calls and accepts no new ones. Its observations
+//! are merged when the partition heals, and each call moves only once.
 //!
-//! The nodes are in network namespaces. Without the rights for that, each test says that it saw
-//! nothing.
+//! The nodes run in network namespaces. Without the necessary privileges, each test reports that it was skipped.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -19,15 +17,14 @@ use strowger_tests::phone::{Call, Phase, Phone};
 use strowger_tests::poll::{DEADLINE, eventually, within_time};
 use strowger_tests::talks::Talks;
 
-/// The exchange promises to refuse new work within this time; `MACHINE` is extra time for a
-/// busy machine.
+/// New work must be rejected within this time; `SLACK` allows for a busy machine.
 const REFUSAL_MAX: Duration = Duration::from_secs(1);
 const MACHINE: Duration = Duration::from_millis(500);
-/// How much the talk time of a record may be off: the answer counts from its commit, and the
-/// proposal of the end may have taken as long as one proposal can.
+/// Allowed error in a CDR's talk time: the answer counts from its commit, and proposing the hang-up may take up to the
+/// proposal timeout.
 const RECORD_MAX: Duration = Duration::from_millis(3_500);
-/// The port of the devices that take all calls to extensions 3001 and up (at the phones' first
-/// address) and 3101 and up (at their second).
+/// The port of the devices that answer extensions 3001 and up (on the first phone address) and 3101 and up (on the
+/// second).
 const DEVICE_PORT: u16 = 6_060;
 
 fn site() -> Site {
@@ -37,14 +34,14 @@ fn site() -> Site {
         .with_one_agent()
 }
 
-/// A phone that registers.
+/// Registers a phone.
 fn phone(own: IpAddr, server: SocketAddr, user: &str, hz: u32) -> Phone {
     let phone = Phone::new(own, user, &secret(user), hz);
     assert_eq!(phone.register(server, 600), Some(200), "{user}");
     phone
 }
 
-/// Talks through a node, at the phones' address with this number.
+/// Establishes calls through `node`, with phones on the phone address with index `ip_index`.
 fn talk(node: u8, at: u8, calls: usize) -> Talks {
     let user = ["1007", "1008"][usize::from(at)];
     let caller = Phone::new(phones_at(at), user, &secret(user), 440);
@@ -58,7 +55,7 @@ fn hears(call: &Call, hz: u32, what: &str) {
         .unwrap_or_else(|| panic!("{what}: {:?} {:?}", call.view(), call.audio().counts()));
 }
 
-/// A new caller is refused with 503 and a Retry-After header.
+/// Asserts that a new call is rejected with 503 and a Retry-After header.
 fn is_refused(service: SocketAddr) {
     let stranger = Phone::new(phones(), "5550009", "", 700);
     let call = stranger.call(service, "4008");
@@ -70,14 +67,14 @@ fn is_refused(service: SocketAddr) {
     assert!(message.header("Retry-After").is_some(), "{message:?}");
 }
 
-/// Checks that the phone sends its audio to another machine than this one.
+/// Waits until the phone sends its audio to a host other than `old`.
 fn is_told(call: &Call, not: SocketAddr) {
     call.wait(DEADLINE, |view| view.peer_audio.is_some_and(|audio| audio.ip() != not.ip()))
         .unwrap_or_else(|| panic!("nobody told it: {:?}", call.view()));
 }
 
-/// Waits until all nodes are up at their own addresses and no call is left. Then checks that
-/// every answered caller has one record, and no phone got two BYEs.
+/// Waits until all nodes are up on their own addresses and no call remains. Then checks that every answered call has
+/// one CDR, and that no phone got two BYEs.
 fn settle(cluster: &Apart, answered: &[&Call], others: &[&Call]) -> Vec<Value> {
     cluster.wait_at_home();
     eventually(DEADLINE, "no call is left", || cluster.any_api().list("/v1/calls")?.is_empty().then_some(()));
@@ -97,7 +94,7 @@ fn settle(cluster: &Apart, answered: &[&Call], others: &[&Call]) -> Vec<Value> {
         assert!(view.byes <= 1, "{} BYEs: {view:?}", view.byes);
     }
     for number in cluster.numbers() {
-        // A node may learn some milliseconds late of the last entry.
+        // A node may apply the last entry a few milliseconds late.
         let api = cluster.api(number);
         let same = within_time(DEADLINE, || (api.cdrs()? == records).then_some(()));
         assert!(same.is_some(), "node {number} has other records");
@@ -106,8 +103,8 @@ fn settle(cluster: &Apart, answered: &[&Call], others: &[&Call]) -> Vec<Value> {
     records
 }
 
-/// A caller hung up while nothing could be committed. Checks that the record has the true talk
-/// time, not the time until the commit.
+/// For a caller who hung up while nothing could be committed, checks that the CDR has the actual talk time, not the
+/// time until the commit.
 fn is_recorded_as_it_was(records: &[Value], caller: &Call) {
     let his = |row: &&Value| {
         let mut legs = row["legs"].as_array().into_iter().flatten();
@@ -122,7 +119,7 @@ fn is_recorded_as_it_was(records: &[Value], caller: &Call) {
     assert!(apart <= RECORD_MAX, "{record:#?}");
 }
 
-/// How often nodes were declared down so far, according to the logs of the leaders.
+/// How many times a node has been declared down, according to the leaders' logs.
 fn declared_down(cluster: &Apart) -> usize {
     cluster.said("declaring a node down")
 }
@@ -252,7 +249,7 @@ fn hold_that_was_not_committed_has_no_effect() {
     cluster.isolate_all();
     std::thread::sleep(Duration::from_millis(1_500));
     println!("somebody holds while no node reaches another");
-    // A node that is cut off sends no SIP: the answer comes when the phone repeats its INVITE.
+    // An isolated node sends no SIP: the response only comes when the phone retransmits its INVITE.
     assert_ne!(one.hold(), Some(200));
     cluster.numbers().for_each(|number| cluster.rejoin(number));
     cluster.wait_at_home();
@@ -286,7 +283,7 @@ fn observations_of_separated_nodes_are_merged() {
     let ring = rung.incoming(0, DEADLINE).expect("it rings");
 
     println!("no node reaches another");
-    // A leader may still declare nodes down before it notices that it is alone.
+    // A leader may still declare nodes down before it detects that it has lost quorum.
     let down = declared_down(&cluster);
     talks.ends.iter().for_each(|end| end.audio().reset());
     cluster.isolate_all();
@@ -310,8 +307,8 @@ fn observations_of_separated_nodes_are_merged() {
         let again = rung.calls().into_iter().nth(1);
         (answered || again.is_some()).then_some(again)
     });
-    // The first leader may have declared the node down before it heard from it again. Then the
-    // call went on at another node, and an answer at the old one does not count.
+    // The first leader may have declared the node down before regaining contact. The call then failed over, and an
+    // answer on the old node does not count.
     match &again {
         Some(again) => {
             assert!(declared_down(&cluster) > down, "it rang twice");
@@ -374,8 +371,7 @@ fn observations_of_separated_nodes_are_merged() {
     is_recorded_as_it_was(&records, &talks.ends[0]);
 }
 
-/// Checks that at least this many nodes soon take new calls, and the others refuse them in
-/// time.
+/// Checks that at least `min` nodes soon accept new calls, and that the others reject them in time.
 fn works(cluster: &Apart, least: usize, what: &str) {
     let began = Instant::now();
     let serves = |number: &u8| {
@@ -394,7 +390,7 @@ fn works(cluster: &Apart, least: usize, what: &str) {
     println!("  {what}: {serving:?} serve after {} ms", began.elapsed().as_millis());
 }
 
-/// The number that an end of a call dialled, or at which it was called.
+/// The dialled number of a call, from either end.
 fn number_of(end: &Call) -> String {
     let start = end.peer_message().start;
     let called = start.split("sip:").nth(1).and_then(|rest| rest.split('@').next());
@@ -404,13 +400,11 @@ fn number_of(end: &Call) -> String {
     }
 }
 
-/// How many packets of 20 ms a resumed process may relay for a phone that still uses it: those
-/// of the last 200 ms, and those until it learns that the call went on elsewhere, on a busy
-/// machine. Three seconds of packets were waiting.
+/// Limit on the 20 ms packets that a resumed process may relay for a phone that still sends to it: the last 200 ms,
+/// plus those until it learns of the failover on a busy machine. Three seconds of packets were queued.
 const RELAYED_MAX: u64 = 10 + 50;
 
-/// Stops a host for this long under calls that talk through it, and lets it go on. Returns how
-/// long each end heard nothing, in ms.
+/// Freezes a host that carries calls for `duration`, then thaws it. Returns each end's audio gap in ms.
 fn falls_silent(cluster: &Apart, node: u8, still: Duration) -> Vec<f64> {
     const CALLS: usize = 12;
     let here = service(node);
@@ -422,8 +416,7 @@ fn falls_silent(cluster: &Apart, node: u8, still: Duration) -> Vec<f64> {
     let frozen_at = Instant::now();
     talks.ends.iter().for_each(|end| is_told(end, here));
     println!("  node {node}: all told {} ms after it fell silent", frozen_at.elapsed().as_millis());
-    // This phone goes on sending to the old owner. If it is heard, two nodes have relayed its
-    // audio.
+    // This phone keeps sending to the old owner. If its audio arrives, two nodes have relayed for the call.
     unmoved.audio().set_remote(old);
     leaving.hang_up();
     let far = |one: &Call| {
@@ -460,8 +453,8 @@ fn falls_silent(cluster: &Apart, node: u8, still: Duration) -> Vec<f64> {
          that had stayed with it",
         back.as_millis()
     );
-    // Allowed: a packet that was being sent when the process stopped, packets younger than 200 ms,
-    // and those until the node has learnt of the takeover.
+    // Allowed: a packet that was in flight when the process froze, packets younger than 200 ms, and those until the
+    // node learns of the failover.
     assert!(played <= 2, "{played} packets were played out late");
     assert!(relayed <= RELAYED_MAX, "{relayed} packets of what was missed");
     unmoved.audio().set_remote(unmoved.view().peer_audio);

@@ -1,4 +1,4 @@
-//! A command that panics is quarantined on all nodes, and a node that panics alone is fenced.
+//! A command that panics on all nodes is quarantined; a node that is the only one to panic is fenced.
 
 use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;

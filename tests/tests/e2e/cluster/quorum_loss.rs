@@ -1,4 +1,4 @@
-//! Most nodes die: the remaining one takes no new work, and goes on relaying audio.
+//! Quorum loss: the surviving node accepts no new work, but keeps relaying audio.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
@@ -10,10 +10,9 @@ use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::process::use_production_leases;
 
-/// How long the audio is watched without a majority.
+/// How long audio is observed without quorum.
 const WATCH: Duration = Duration::from_secs(4);
-/// The exchange promises to refuse new work within this time; `MACHINE` is extra time for a
-/// busy machine.
+/// New work must be rejected within this time; `SLACK` allows for a busy machine.
 const REFUSAL_MAX: Duration = Duration::from_secs(1);
 const MACHINE: Duration = Duration::from_millis(500);
 
@@ -89,7 +88,7 @@ fn audio_goes_on_without_a_majority_and_new_work_is_refused() {
     println!("the waiting caller received {} packets", music.received);
     assert!(music.received >= 150 && waiting.view().ended.is_none(), "a waiting caller hears music still: {music:?}");
 
-    // A phone that hangs up now is answered. The record follows when there is a majority again.
+    // A BYE is still answered. The CDR follows once quorum returns.
     call.hang_up();
     call.ended(DEADLINE).expect("BYE is answered without a majority");
     cluster.restart(2);

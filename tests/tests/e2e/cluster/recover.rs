@@ -1,5 +1,5 @@
-//! Two of three nodes are lost for good. The third becomes the whole cluster, serves, and
-//! accepts new nodes. An old node that comes back is refused.
+//! Forced recovery after two of three nodes are permanently lost: the third becomes a single-node cluster, serves calls
+//! and accepts new nodes. A returning old node is rejected.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! A node with damaged data gives no wrong answers, the scrub finds the damage, and its peers repair it.
+//! A node with corrupt data serves no wrong results, the scrub detects the corruption, and the node is repaired from
+//! its peers.
 
 use std::time::Duration;
 
@@ -70,7 +71,7 @@ fn corrupt_sst_under_a_call_is_fenced_and_repaired() {
         (lag? == 0.0).then_some(())
     });
     cluster.end(node);
-    // A start flushes the write-ahead log into SST files.
+    // A restart flushes the write-ahead log into SST files.
     cluster.restart(node);
     eventually(DEADLINE, "it holds an address again", || {
         cluster.sip().iter().find(|address| cluster.holder(**address) == node)

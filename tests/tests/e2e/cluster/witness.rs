@@ -22,7 +22,7 @@ fn call_fails_over_between_two_servers_beside_a_witness() {
         cluster.api(1).list("/v1/nodes")?.pop().filter(|node| node["witness"] == true)
     });
     assert_eq!(witness["service_addresses"].as_array().map(Vec::len), Some(0));
-    // Node 2 would send its copies to node 3 first.
+    // Node 3 would otherwise be node 2's first choice for replicas.
     let service = service_of(&cluster, 2);
     let [caller, callee] = [("1001", 440), ("1002", 620)]
         .map(|(user, hz)| Phone::new([127, 0, 0, 82].into(), user, &cluster.password(user), hz));

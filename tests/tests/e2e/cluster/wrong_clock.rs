@@ -1,4 +1,4 @@
-//! Wrong system clocks delete nothing, stop no timer, and are reported alike by every node.
+//! Wrong system clocks delete no data, stall no timer, and are reported consistently by every node.
 
 use std::net::IpAddr;
 use std::time::Instant;
@@ -11,7 +11,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 const YEAR_S: u64 = 365 * 86_400;
 
-/// Makes a call that lasts as long as `meanwhile`, checks its talk time, and returns its CDR.
+/// Makes a call that lasts while `during` runs, checks its talk time, and returns its CDR.
 fn call(cluster: &Cluster, meanwhile: impl FnOnce()) -> Value {
     let known = eventually(DEADLINE, "the CDRs are listed", || cluster.api(1).cdrs());
     let phone =
@@ -61,7 +61,7 @@ fn power_cuts(count: usize) {
     let [preload, ..] = Clock::real(&cluster.site_folder()).environment();
     call(&cluster, || {});
     for (cut, error_s) in (0..count).zip(["31536000", "-17280000", "7200", "17280000", "-7200"].iter().cycle()) {
-        // The last leader is the likeliest to lead again.
+        // The previous leader is the most likely to be elected again.
         let wrong = cluster.leader();
         for node in 1..=3 {
             cluster.kill(node);

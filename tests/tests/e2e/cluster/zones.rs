@@ -1,4 +1,5 @@
-//! Zones are introduced in a running cluster: recordings spread, and an address fails back with its call.
+//! Introducing zones in a running cluster: recordings are replicated across them, and an address fails back with its
+//! call.
 
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};

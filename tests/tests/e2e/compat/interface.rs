@@ -1,5 +1,5 @@
-//! The names that others rely on: commands, files, objects, metrics. A change here is a change
-//! of the interface and must be announced.
+//! The public names that users rely on: commands, files, API objects and metrics. Changing one is a breaking change and
+//! must be announced.
 
 use std::collections::BTreeSet;
 use std::os::unix::fs::PermissionsExt;
@@ -11,7 +11,7 @@ use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs::{run, strowger, strowgerd};
 
-/// The objects of the interface, field by field.
+/// The API resources and their fields.
 const OBJECTS: &[(&str, &str)] = &[
     ("nodes", "id address state role term applied lag calls version state_hash service_addresses"),
     ("registrations", "extension contact transport node expires_at"),
@@ -205,7 +205,7 @@ fn events_resume_from_a_cursor_and_commands_have_an_outcome() {
     let command = json!({"id": id, "type": "agent_sign_in", "agent": "a1"});
     let answer = cluster.api(2).post("/v1/commands", &command).expect("the node answers");
     assert!((200..300).contains(&answer.status), "{answer:?}");
-    // Resumed at another node from the first event on: no event is missing or doubled.
+    // Resuming from the first event on another node must neither skip nor duplicate events.
     let mut resumed = cluster.api(3).events(&cursor(&seen[0])).expect("the stream opens");
     let mut again = Vec::new();
     eventually(DEADLINE, "the command has an outcome event", || {

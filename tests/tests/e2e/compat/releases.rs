@@ -1,5 +1,5 @@
-//! Compatibility with released versions: their data opens, and their interface is still there. The
-//! fixtures are described in `tests/fixtures/README.md`.
+//! Compatibility with released versions: their data opens, and their public interface is preserved. The fixtures are
+//! described in `tests/fixtures/README.md`.
 
 mod cti;
 mod fixture;
@@ -64,7 +64,7 @@ fn level_3_fixture_passes_every_check() {
     assert_fixture("level-3");
 }
 
-/// Every check of a fixture of level 3 or later.
+/// Runs every check on a fixture of level 3 or later.
 fn assert_fixture(format: &str) {
     assert_tables(format, &tables::EMPTY_FROM_LEVEL_3);
     assert_complete(&Fixture::resume(format), "n1");
@@ -121,7 +121,7 @@ fn level_2_data_directory_opens_years_later() {
     assert_serves(&fixture, "n1", node);
 }
 
-/// The stored time is months ahead of the clock, as after a boot of that release with a wrong one.
+/// The stored time is months ahead of the clock, as if that release had booted with a wrong clock.
 #[test]
 fn level_2_frozen_time_heals() {
     let mut fixture = Fixture::unpack("level-2");

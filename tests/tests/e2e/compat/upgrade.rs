@@ -1,9 +1,8 @@
-//! A cluster is upgraded under calls, one node after the other: drained, stopped, started with
-//! the new program and the same data, and taken into service again. No call is lost, and no
-//! queue position and no agent's state changes. While two builds run side by side, new calls,
-//! sign-ins and the queue work; from feature level 2, so do web chats and a campaign.
+//! Rolling upgrade with calls in progress: each node in turn is drained, stopped, started with the new binary on the
+//! same data, and undrained. No call is lost, and no queue position or agent state changes. While two builds run side
+//! by side, new calls, sign-ins and the queue work; from feature level 2, so do web chats and a campaign.
 //!
-//! The nodes are in network namespaces. Without the rights for that, each test is skipped.
+//! The nodes run in network namespaces. Without the necessary privileges, each test is skipped.
 
 mod campaign;
 mod centre;
@@ -32,26 +31,25 @@ use crate::failover::chaos::load::Load;
 const NODES: u8 = 3;
 /// Two service addresses for each node.
 const ADDRESSES: u8 = 6;
-/// How much a record may differ from the phones, which notice answer and end at slightly
-/// different times.
+/// Allowed difference between a CDR's times and the phones', which see the answer and the hang-up at slightly different
+/// moments.
 const TRUE: Duration = Duration::from_secs(2);
-/// Longer silences than this are reported.
+/// Audio gaps of at least this length are reported.
 const LONG_MS: f64 = 1_000.0;
 
-/// The size of a run.
+/// The parameters of a run.
 struct Extent {
-    /// Calls that talk from before the first node is drained until the last is back.
+    /// Calls that stay connected throughout the upgrade.
     calls: usize,
-    /// Callers who call the queue again and again.
+    /// Callers who call the queue repeatedly.
     callers: usize,
-    /// Callers who wait for an agent all the time.
+    /// Callers who stay queued throughout the upgrade.
     waiting: usize,
-    /// Callers that the queue has to serve between two nodes.
+    /// Callers that the queue must serve between two node upgrades.
     served: usize,
-    /// True if the leader is always the next node, so that new programs lead old ones; otherwise it
-    /// is the last.
+    /// Whether the leader is always upgraded next, so that new binaries lead old ones; otherwise it is upgraded last.
     leader_first: bool,
-    /// True if there are two builds, so that everything is checked after each node as well.
+    /// Whether the two builds differ, in which case all checks also run after each node.
     has_two_builds: bool,
 }
 
@@ -72,7 +70,7 @@ fn site() -> Site {
         .agent("a2", "1003", "desk")
 }
 
-/// The stages of one node's upgrade, in order. None should be heard by the phones.
+/// The stages of one node's upgrade, in order. None should be audible to the phones.
 const STAGES: [&str; 4] = ["drained", "stopped", "started", "taken back in"];
 
 /// A running upgrade.
@@ -84,17 +82,17 @@ struct Upgrade {
     level_2: Option<(Chats, Campaign)>,
     checks: Checks,
     served: usize,
-    /// How long each end heard nothing, in ms, by stage.
+    /// Each end's audio gap in ms, by stage.
     silence: BTreeMap<&'static str, Vec<f64>>,
 }
 
-/// Upgrades a cluster from the programs in `old` to those under test.
+/// Upgrades a cluster from the binaries in `old` to those under test.
 fn upgrade(extent: &Extent, old: &Path) {
     let new = programs::folder();
     let Some(cluster) = Apart::start_programs(old, NODES, site().text(), &passwords()) else {
         return;
     };
-    // Earlier programs never play music whose file arrives after the caller.
+    // Older builds never play music whose file arrives after the caller.
     eventually(DEADLINE, "every node has greeting and music", || {
         let mut nodes = cluster.numbers();
         nodes.all(|node| cluster.sounds(node) == 2).then_some(())
@@ -152,7 +150,6 @@ fn start_level_2(cluster: &Apart) -> (Chats, Campaign) {
 }
 
 impl Upgrade {
-    /// Upgrades one node.
     fn renew(&mut self, node: u8, new: &Path) {
         let name = self.cluster.id(node).to_string();
         self.assert_progress();
@@ -180,7 +177,7 @@ impl Upgrade {
         self.listen(STAGES[3]);
     }
 
-    /// Runs an operators' command that must succeed.
+    /// Runs a CLI command that must succeed.
     fn command(&self, words: &[&str]) {
         let began = Instant::now();
         let (code, _, err) = self.cluster.command(words);
@@ -202,7 +199,7 @@ impl Upgrade {
         }
     }
 
-    /// Checks that all ends hear each other, and notes how long they did not.
+    /// Checks two-way audio on all calls, and records the audio gaps.
     fn listen(&mut self, stage: &'static str) {
         self.assert_progress();
         let wrong = self.load.misses();
@@ -216,7 +213,7 @@ impl Upgrade {
         self.silence.entry(stage).or_default().extend(gaps);
     }
 
-    /// Checks all properties between two nodes.
+    /// Checks all invariants between two node upgrades.
     fn look(&mut self, what: &str) {
         let calls: Vec<String> = self
             .cluster
@@ -235,7 +232,7 @@ impl Upgrade {
         self.checks.after(&self.cluster, &mut self.load, find, what);
     }
 
-    /// Serves the waiting callers, ends all calls, and checks the records.
+    /// Serves the waiting callers, ends all calls, and checks the CDRs.
     fn finish(self) -> Apart {
         let Self { cluster, load, centre, level_2, mut checks, silence, .. } = self;
         if let Some((chats, campaign)) = level_2 {
@@ -284,7 +281,7 @@ impl Upgrade {
     }
 }
 
-/// Checks that every node has its share of the work again, and all have the same state.
+/// Checks that the service addresses are balanced again, and that all nodes have the same state.
 fn even(cluster: &Apart, centre: &Centre) {
     eventually(DEADLINE, "every node has its share of the addresses", || {
         let rows = cluster.any_api().list("/v1/nodes")?;
@@ -306,7 +303,7 @@ fn even(cluster: &Apart, centre: &Centre) {
     });
 }
 
-/// If the feature level was raised, the old program must refuse to start.
+/// Once the feature level has been raised, the old binary must refuse to start.
 fn refuses(cluster: &mut Apart, node: u8, old: &Path) {
     cluster.end(node);
     cluster.install(node, old);
@@ -318,7 +315,7 @@ fn refuses(cluster: &mut Apart, node: u8, old: &Path) {
     cluster.run(node);
 }
 
-/// The path of the daemon in a folder, as the kernel shows it.
+/// The canonical path of the daemon in `dir`, as the kernel reports it.
 fn program_in(folder: &Path) -> PathBuf {
     let path = programs::path_in(folder, "strowgerd").canonicalize();
     path.expect("it is there")
@@ -342,7 +339,7 @@ fn calls_of(cluster: &Apart, node: u8) -> Option<u64> {
     own["calls"].as_u64()
 }
 
-/// The feature level in force.
+/// The active feature level.
 fn level(cluster: &Apart) -> u64 {
     eventually(DEADLINE, "a node tells the level", || {
         let answer = cluster.any_api().get("/v1/cluster").ok()?;
@@ -350,7 +347,7 @@ fn level(cluster: &Apart) -> u64 {
     })
 }
 
-/// The feature level that the programs under test read, from their sources.
+/// The feature level of the build under test, read from its source.
 fn level_of_sources() -> u64 {
     let file = programs::repository().join("cluster/port/src/lib.rs");
     let text = std::fs::read_to_string(file).expect("the sources are there");
@@ -361,14 +358,14 @@ fn level_of_sources() -> u64 {
     line.expect("the level is a number there")
 }
 
-/// The path of an upgrade, with a single build.
+/// Exercises the upgrade procedure with a single build.
 #[test]
 fn every_node_is_restarted_in_turn_without_losing_calls() {
     let extent = Extent { calls: 12, callers: 2, waiting: 2, served: 2, leader_first: false, has_two_builds: false };
     upgrade(&extent, &programs::folder());
 }
 
-/// Upgrades a cluster from the programs that `make upgrade` has built.
+/// Upgrades a cluster from the binaries that `make upgrade` built.
 fn upgrade_of_another_build(leader_first: bool) {
     let old = std::env::var_os("STROWGER_FROM_DIR");
     let old = old.expect("STROWGER_FROM_DIR names the folder of the programs to start with");

@@ -1,4 +1,4 @@
-//! The console on a real terminal: all screens, the keys, and the death of a node. Beside it, the screen of an agent.
+//! The console on a real terminal: all screens, the key bindings and node failure, plus the agent screen.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -14,11 +14,10 @@ use strowger_tests::sipp::Sipp;
 use strowger_tests::terminal::Terminal;
 use unicode_width::UnicodeWidthStr;
 
-/// The console promises to show changes this soon; `MACHINE` is extra time for a busy machine.
+/// The console must show changes within this time; `SLACK` allows for a busy machine.
 const LIVE_MAX: Duration = Duration::from_millis(500);
 const MACHINE: Duration = Duration::from_millis(500);
-/// After the death of its node, the console promises to show another node's view within this
-/// time.
+/// After its node fails, the console must show another node's view within this time.
 const REATTACH_MAX: Duration = Duration::from_secs(1);
 
 fn console(cluster: &Cluster, rows: u16, columns: u16) -> Terminal {
@@ -82,7 +81,7 @@ fn every_screen_is_live_and_usable_at_80_by_24() {
     assert_eq!(screen.ended(DEADLINE), Some(0), "q ends the console");
 }
 
-/// A key in the terminal of an agent does its work, and the console shows it.
+/// A key press on the agent screen signs the agent in, and the console shows it.
 fn agent_signs_in_by_key(cluster: &Cluster, console: &mut Terminal) {
     let words = ["token", "create", "--role", "agent", "--agent", "a1"];
     let (code, token, err) = cluster.command(&words);
@@ -139,7 +138,7 @@ fn wide_names_stand_in_their_columns() {
 #[test]
 fn it_reattaches_when_its_node_dies() {
     let mut cluster = Cluster::start("basic.toml");
-    // One node is enough: it names the others.
+    // One node is enough: the console discovers the others from it.
     let only = cluster.api(1).base().to_owned();
     let mut command = cluster.client();
     command.env("STROWGER_API", &only);
@@ -165,7 +164,7 @@ fn it_reattaches_when_its_node_dies() {
     assert_eq!(code, 0, "the next command remembers the others: {err}");
 }
 
-/// Two people talk while a hundred others do: the console shows it as soon as ever.
+/// Checks that the console shows a new call just as quickly with a hundred others in progress.
 fn sees_a_call_among_a_hundred(cluster: &Cluster, screen: &mut Terminal) {
     let address = "127.0.0.67".parse().expect("an address");
     let [a, b] = ["1001", "1002"].map(|user| {
@@ -187,7 +186,7 @@ fn sees_a_call_among_a_hundred(cluster: &Cluster, screen: &mut Terminal) {
     call.hang_up();
 }
 
-/// Time on the processor of the programs that have ended here.
+/// CPU time of the child processes that have exited.
 fn used_by_ended() -> Duration {
     let usage = getrusage(UsageWho::RUSAGE_CHILDREN).expect("every system tells it");
     let used = usage.user_time() + usage.system_time();
@@ -208,7 +207,7 @@ fn console_stays_live_with_five_hundred_agents() {
     let address = |text: &str| -> SocketAddr { text.parse().expect("an address") };
     let agents = Phone::at(address("127.0.0.60:6060"), "agents", "", 620);
     agents.set_policy(Policy::Answer { after: Duration::from_millis(50), talk: Some(Duration::from_secs(10)) });
-    // Ten come in a second, and each stays for ten: a hundred calls at a time.
+    // Ten calls per second, each lasting ten seconds: a hundred concurrent calls.
     let callers = Sipp::new("call", address("127.0.0.61:6061"))
         .to(cluster.service(1), "4008")
         .rows((1..=CALLS).map(|n| format!("c{n:04};0")))

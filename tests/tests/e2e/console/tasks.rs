@@ -1,6 +1,6 @@
-//! The routine tasks of a centre, each in a new console on a real terminal: with the least role, in at most eight keys,
-//! and read back through the API. The next weaker role must not be offered them.
-//! The tasks and their notation are in `fixtures/console/tasks.toml`.
+//! Routine contact-centre tasks, each in a fresh console on a real terminal: performed with the least privileged role
+//! in at most eight keystrokes, and verified through the API. The next weaker role must not be offered them. The tasks
+//! and their notation are in `fixtures/console/tasks.toml`.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -248,7 +248,7 @@ fn await_permissions(screen: &mut Terminal) {
 fn take_step(screen: &mut Terminal, step: Step, stored: &Value) -> Result<(), String> {
     match step {
         Step::Key(key) => screen.send(&key.to_string()),
-        // Pasted text is never taken for commands, so a value cannot hide a key from the count.
+        // Pasted text is never interpreted as commands, so a value cannot hide a keystroke from the count.
         Step::Type(value) => screen.send(&format!("\u{1b}[200~{value}\u{1b}[201~")),
         Step::Expect(parts) => {
             let resolve = |part: &str| match (part.starts_with('/'), stored.pointer(part)) {

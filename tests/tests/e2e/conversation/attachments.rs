@@ -38,7 +38,7 @@ struct Attached {
 }
 
 impl Attached {
-    /// Opens a conversation, and uploads a file of several pieces.
+    /// Opens a conversation, and uploads a file of several chunks.
     fn new(api: &Api, name: &str) -> Self {
         let message = json!({"id": name, "from": format!("{name}@example.org"), "text": "hello"});
         let received = post(&api.with_token(SECRET), "/connectors/im/messages", &message);

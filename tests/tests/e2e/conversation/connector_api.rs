@@ -23,7 +23,7 @@ const MESSAGES: &str = "/connectors/irc/messages";
 const NGIRCD: &str = "[Global]\nName = irc.invalid\nInfo = test\nListen = 127.0.0.1\nMotdPhrase = test\n\
     [Limits]\nMaxPenaltyTime = 0\n[Options]\nDNS = no\nIdent = no\nPAM = no\n";
 
-/// Applies the manual's configuration.
+/// Applies the configuration from the manual.
 fn attach(cluster: &Cluster, bridge: &str) {
     fs::write(cluster.site_folder().join("bridge.secret"), SECRET).expect("writable");
     let site = manual::blocks(&manual::page("integrators/connector-api.md"), "Configuration", "toml").concat();
@@ -39,7 +39,7 @@ fn example_bridge_connects_irc_users() {
     assert!(doctor(&cluster, "wrong").contains("connector:irc HTTP"));
 
     let folder = cluster.site_folder();
-    // By default it switches to `nobody`, who does not exist in an ordinary user's namespace.
+    // By default ngIRCd switches to `nobody`, which does not exist in an unprivileged user namespace.
     let owner = fs::metadata(&folder).expect("it exists");
     let (user, group) = (owner.uid(), owner.gid());
     let config = format!("{NGIRCD}[Global]\nServerUID = {user}\nServerGID = {group}\n");

@@ -45,7 +45,7 @@ pub(crate) fn configure(cluster: &Cluster, sections: &str) {
     let (code, out, err) = apply(cluster, sections);
     assert_eq!(code, 0, "{out}{err}");
     if sections.contains("imap =") {
-        // Mail that arrives before the first connection is imported in another order.
+        // Mail that arrives before the first connection is imported in a different order.
         eventually(DEADLINE, "the mailbox is connected", || cluster.any_api().list("/v1/email-imports")?.pop());
     }
 }
@@ -102,7 +102,7 @@ pub(crate) fn doctor(cluster: &Cluster, result: &str) -> String {
     })
 }
 
-/// The scenarios share one cluster, whose start takes longer than they do.
+/// The scenarios share one cluster, because starting it takes longer than they do.
 #[test]
 fn mail_is_threaded_answered_and_sanitised() {
     let (cluster, provider) = Provider::start_on(Cluster::single);

@@ -13,7 +13,7 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 
-/// A counterpart, which is killed with the test.
+/// An external server process, killed when the test ends.
 struct Process(Child);
 
 impl Drop for Process {
@@ -71,7 +71,7 @@ pub(crate) fn install(counterpart: &str) -> String {
     out.trim().to_owned()
 }
 
-/// A cluster with accounts by name and further keys.
+/// Starts a cluster with SMS accounts, each given as a name and extra TOML settings.
 fn start(accounts: impl FnOnce(&Smsc) -> Vec<(&'static str, String)>) -> (Cluster, Smsc) {
     let (module, mut started) = (install("smpp"), None);
     let cluster = Cluster::start_with("sms.toml", |folder| {

@@ -17,7 +17,7 @@ use crate::outbound::agentless::task_when;
 const CUSTOMER: &str = "+493062340001";
 const BACKEND: &str = "127.0.0.53:8099";
 
-/// Until this is set, the backend takes the parts order, but its response is lost.
+/// Until this is set, the backend accepts the parts order, but its response is lost.
 static CONFIRMS_ORDERS: AtomicBool = AtomicBool::new(false);
 
 fn cli(cluster: &Cluster, line: &str) -> String {
@@ -71,7 +71,7 @@ fn apply_template(cluster: &Cluster) {
     cli(cluster, "site apply own.toml --yes");
 }
 
-/// Repeats a digit until the IVR has taken it.
+/// Repeats a DTMF digit until the IVR accepts it.
 fn press<T>(call: &Call, digit: &str, mut reaction: impl FnMut(Duration) -> Option<T>) -> T {
     eventually(2 * DEADLINE, "the IVR takes the digit", || {
         call.audio().dial(digit);

@@ -1,5 +1,5 @@
-//! The demonstration's company, and the story that the quickstart tells about it: Anna Meyer complains, and tomorrow's call
-//! settles it.
+//! The demo company and the quickstart's walk-through: Anna Meyer complains, and a callback the next day resolves her
+//! case.
 
 use std::net::IpAddr;
 use std::time::Instant;
@@ -11,7 +11,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 const ANNA: &str = "/v1/customers/1234";
 
-/// An object of another node than the one that gets the commands.
+/// Reads a resource from a node other than the one that receives the commands.
 fn seen(cluster: &Cluster, path: &str) -> Option<Value> {
     let answer = cluster.api(3).get(path).ok()?;
     (answer.status == 200).then_some(answer.json)
@@ -23,13 +23,13 @@ fn act(cluster: &Cluster, command: Value) {
     assert_eq!(answer.status, 200, "{command}: {}", answer.text);
 }
 
-/// True if the customer's card says that an answer is awaited.
+/// Whether the customer is in the `waits` segment, which means that she is awaiting a response.
 fn waits(card: &Value) -> bool {
     let segments = card["standing"]["segments"].as_array();
     segments.is_some_and(|all| all.iter().any(|one| one["name"] == "waits"))
 }
 
-/// Both talk, and the agent hangs up. Returns the call as the agent's screen names it.
+/// Waits until the call is connected, then hangs up the agent. Returns the call id from the agent desktop.
 fn talk(cluster: &Cluster, agent: &Call, customer: &Call) -> Value {
     assert!(customer.answered(DEADLINE), "{:?}", customer.view());
     let desk = |state: &str| {
@@ -86,7 +86,7 @@ fn complaint_becomes_a_case_that_tomorrows_call_closes() {
     assert_eq!(cluster.panics(), Vec::<Value>::new());
 }
 
-/// Tomorrow is now, and the agent is free. The call settles the case.
+/// Makes the callback due while the agent is free. The call resolves the case.
 fn is_called_back(cluster: &Cluster, (phone, town): (&Phone, &Phone), (case, task): (&str, &str)) {
     println!("tomorrow is now: the exchange gives her to the agent");
     act(cluster, json!({"id": "2", "type": "wrap_up_done", "agent": "a1"}));
@@ -111,7 +111,7 @@ fn is_called_back(cluster: &Cluster, (phone, town): (&Phone, &Phone), (case, tas
     });
 }
 
-/// All rows of the sample were taken, and the rules of the site have looked at them.
+/// Asserts that all sample rows were imported, and that the site's rules have been applied to them.
 fn everybody_is_there(cluster: &Cluster) {
     let imports = cluster.api(1).list("/v1/imports").expect("a list");
     assert!(imports.len() > 5, "{imports:#?}");
@@ -123,7 +123,7 @@ fn everybody_is_there(cluster: &Cluster) {
         let campaign = seen(cluster, "/v1/campaigns/heat-pump-check")?;
         campaign["due"].as_u64().filter(|due| *due > 5)
     });
-    // Those who are on the list already will be called too.
+    // Customers who are already on the list count as callable too.
     let tried = seen(cluster, "/v1/campaigns/heat-pump-check/try").expect("a trial");
     assert_eq!(tried["callable"], tried["found"], "{tried:#}");
     eventually(DEADLINE, "a fifth is the best", || {

@@ -1,5 +1,4 @@
-//! Customers: imported from files, with and without interruption, recognised when they call,
-//! and every call on their timeline.
+//! Customers: file imports with and without interruption, caller identification, and calls on the timeline.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -157,7 +156,7 @@ fn customers_are_edited_with_versions_and_removed() {
     assert_eq!(cluster.command(&["customer", "remove", &id]).0, 0);
     assert_eq!(cluster.command(&["customer", "show", &id]).0, 3);
 
-    // While the call lives, an operator can say which of two customers is calling.
+    // While the call is live, an operator can select which of two matching customers is calling.
     assert_eq!(edit(&["C2", "--new", "name=Lee too", "number=62345678"]).0, 0);
     let phone = Phone::new("127.0.0.71".parse().expect("an address"), "62345678", "", 440);
     let call = phone.call(cluster.service(0), "4008");
@@ -186,7 +185,7 @@ fn an_import_killed_in_the_middle_goes_on_where_it_was() {
     let imports = cluster.api(1).list("/v1/imports").expect("a list");
     let (id, taken) = (&imports[0]["id"], imports[0]["rows"].as_u64().expect("a number"));
     assert!(taken > 0 && taken < rows, "killed in the middle: {imports:?}");
-    // The node that took the rows dies as well.
+    // The node that accepted the rows is killed too.
     let leader = cluster.leader();
     cluster.kill(leader);
     let done = import(&cluster, &path, &["--resume"]);
@@ -204,8 +203,7 @@ fn an_import_killed_in_the_middle_goes_on_where_it_was() {
     alike(&cluster);
 }
 
-/// Calls the queue again and again until `stop`. Returns how long each call waited for its
-/// answer.
+/// Calls the queue repeatedly until `stop` is set. Returns each call's answer latency.
 fn call_on(cluster: &Cluster, stop: &AtomicBool) -> Vec<Duration> {
     let address = "127.0.0.71".parse().expect("an address");
     let phone = Phone::new(address, "62345678", "", 440);
@@ -221,8 +219,7 @@ fn call_on(cluster: &Cluster, stop: &AtomicBool) -> Vec<Duration> {
     answers
 }
 
-/// Runs `work` while a phone calls again and again. Returns its result, and checks the waiting
-/// times.
+/// Runs `work` while a phone calls repeatedly. Prints the answer latencies, and returns the result of `work`.
 fn while_called<T>(cluster: &Cluster, what: &str, work: impl FnOnce() -> T) -> T {
     let stop = AtomicBool::new(false);
     let (done, mut answers) = std::thread::scope(|scope| {

@@ -1,4 +1,4 @@
-//! Ten million customers at one node: how soon one of them is found, and how much memory and disk they take.
+//! Ten million customers on one node: lookup latency, memory and disk usage.
 
 use std::time::{Duration, Instant};
 
@@ -8,12 +8,12 @@ use strowger_tests::single::{Single, timed};
 
 use crate::crm::customers::spread;
 
-/// Customers in one file.
+/// Customers per import file.
 const FILE_ROWS: u64 = 1_000_000;
-/// How many customers are looked up in each way.
+/// Lookups per method.
 const LOOKS: usize = 2_000;
 
-/// Looks for customers drawn by `dice`. Returns the time within which 99 of a hundred are found.
+/// Looks up random customers, and returns the p99 latency.
 fn look(what: &str, dice: &mut Dice, all: u64, find: impl Fn(u64)) -> Duration {
     let time = |_| {
         let n = 1 + dice.roll() % all;
@@ -52,7 +52,7 @@ fn ten_million_customers_are_found_at_once() {
         assert_eq!(card.expect("an answer").status, 200);
     };
     let by_name = |n: u64| {
-        // Somebody types the beginning, which a thousand others have as well.
+        // A name prefix that a thousand other customers share.
         let n = (n / 1_000).max(1);
         let found = api.list(&format!("/v1/customers?name=customer%20{n}"));
         let found = found.expect("a list");

@@ -1,4 +1,4 @@
-//! The customer's card and the phone: which of the two is there first, and how soon a key works.
+//! Whether the screen pop precedes the INVITE, and how quickly a desktop command reaches the phone.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -12,12 +12,12 @@ use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
 
 const OFFERS: usize = 1_000;
-/// A key reaches the phone within this time.
+/// A desktop command must reach the phone within this time.
 const KEY_MAX_MS: f64 = 100.0;
 
-/// The screen of an agent: it reads the desk after each event, as the page does, at any node that answers.
+/// Simulates the agent desktop: like the web page, it reloads the desk after each event, from any node that responds.
 struct Screen {
-    /// The calls whose customer was on the screen, each with the time.
+    /// The id and time of each call's screen pop.
     cards: Arc<Mutex<Vec<(String, Instant)>>>,
     is_over: Arc<AtomicBool>,
 }
@@ -32,14 +32,14 @@ impl Screen {
                     return;
                 }
                 follow(api, &cards, &is_over);
-                // As the page rests before it asks a node again.
+                // The web page also backs off before it reconnects.
                 std::thread::sleep(Duration::from_millis(20));
             }
         });
         screen
     }
 
-    /// When the card of the newest call was there, if it is the one after `count` others.
+    /// The call id and time of the screen pop at `index`, if it has happened.
     fn card(&self, count: usize) -> Option<(String, Instant)> {
         self.cards.lock().expect("no panic").get(count).cloned()
     }
@@ -51,7 +51,7 @@ impl Drop for Screen {
     }
 }
 
-/// Reads the desk after each event of this node, as long as it answers.
+/// Reloads the desk after each event from this node, for as long as it responds.
 fn follow(api: &Api, cards: &Mutex<Vec<(String, Instant)>>, is_over: &AtomicBool) {
     let Ok(mut events) = api.events("") else {
         return;
@@ -79,7 +79,7 @@ fn follow(api: &Api, cards: &Mutex<Vec<(String, Instant)>>, is_over: &AtomicBool
     }
 }
 
-/// Ends the talk by a key of the screen. Returns how long it took until the phone was told.
+/// Hangs up through the desktop API. Returns the time until the phone receives the BYE.
 fn hang_up(cluster: &Cluster, token: &str, call: &str, phone: &Call) -> Duration {
     let api = cluster.any_api().with_token(token);
     let command = json!({ "id": format!("end_{call}"), "type": "call_hangup", "call": call });
@@ -123,7 +123,7 @@ fn card_is_there_when_the_phone_begins_to_ring() {
 
     let (mut ahead, mut keys, mut before) = (Vec::new(), Vec::new(), 0);
     for offer in 0..OFFERS {
-        // A phone keeps the sound of its calls.
+        // Phones retain the audio of their calls, so prune the ended ones.
         agent.forget_ended(DEADLINE);
         caller.forget_ended(DEADLINE);
         let earlier = agent.calls().len();
@@ -144,7 +144,8 @@ fn card_is_there_when_the_phone_begins_to_ring() {
         }
         rings.answer();
         assert!(call.answered(DEADLINE), "{:?}", call.view());
-        // The queue has answered the caller long before. Until the agent's answer is committed, the key declines.
+        // The queue answered the caller long ago, so that proves nothing. Until the agent's answer is committed, the
+        // hang-up command would decline the offer.
         eventually(DEADLINE, "the agent talks", || {
             let agent = cluster.any_api().get("/v1/agents/a1").ok()?;
             (agent.json["state"] == "talking").then_some(())

@@ -1,4 +1,4 @@
-//! AMI from outside: access control, limits, attended transfers and failover.
+//! AMI as seen by a client: access control, limits, attended transfers and failover.
 
 mod applications;
 mod asterisk;
@@ -92,14 +92,14 @@ fn scopes(cluster: &Cluster, phones: &Phones, admin: &mut Client) {
     admin.event("Hangup");
 }
 
-/// Logs in with a new token, and returns that too.
+/// Logs in with a new token, and returns the client and the token.
 fn login_as(api: &Api, host: IpAddr, spec: &Value) -> (Client, String) {
     let token = api.post("/v1/tokens", spec).expect("a response").json["token"].as_str().expect("a token").to_owned();
     eventually(DEADLINE, "the token is applied", || api.with_token(&token).list("/v1/calls"));
     (Client::login(host, &token), token)
 }
 
-/// By action, and on the phone with a second call.
+/// One transfer by AMI action, and one from the phone with a second call.
 fn attended_transfers(phones: &Phones, admin: &mut Client) {
     for channels in [3, 4] {
         admin.take();
@@ -213,7 +213,8 @@ fn follower(cluster: &Cluster) -> IpAddr {
     cluster.sip().iter().rfind(|address| cluster.holder(**address) != cluster.leader()).expect("three nodes").ip()
 }
 
-/// Returns their directory. The first call needs the network, which a running cluster's namespace lacks.
+/// Installs the client libraries and returns their directory. The first call needs network access, which a running
+/// cluster's namespace lacks.
 fn install_libraries() -> String {
     let (code, directory, errors) = run(Command::new(repository().join("packaging/setup.sh")).arg("ami"));
     assert_eq!(code, 0, "{errors}");
@@ -224,7 +225,7 @@ struct Phones {
     server: SocketAddr,
     carrier: Phone,
     desks: [Phone; 2],
-    /// How many calls of each phone have been looked at.
+    /// How many of each phone's calls have already been handled.
     seen: [Cell<usize>; 3],
 }
 

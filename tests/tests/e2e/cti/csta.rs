@@ -1,4 +1,4 @@
-//! CSTA from outside: sessions, call control with phones, agents, access control and failover.
+//! CSTA end to end: sessions, call control with phones, agents, access control and failover.
 
 mod client;
 mod registrations;
@@ -123,7 +123,7 @@ fn transfers(client: &mut Client, phones: &[Phone; 2]) {
     let failed = client.sees("Failed 1004 connected");
     assert_eq!(text(&failed, "cause"), "busy");
     client.sees("ConnectionCleared 1004 connected");
-    // The caller is still hearing the busy announcement.
+    // The busy announcement is still playing to the caller.
     client.ok("ClearCall", &tag("callToBeCleared", &tag("callID", text(&failed, "callID"))));
     client.sees("ConnectionCleared 1003 null");
 }
@@ -283,7 +283,7 @@ fn make_call(client: &mut Client, to: &str) -> String {
     text(&response, "callID").to_owned()
 }
 
-/// Lets 1003 consult 1005, and returns the parameters that name both calls.
+/// Starts a consultation from 1003 to 1005, and returns the parameters that identify both calls.
 fn consult(client: &mut Client, call: &str) -> String {
     let response =
         client.ok("ConsultationCall", &(connection("existingCall", call, "1003") + &tag("consultedDevice", "1005")));

@@ -24,15 +24,15 @@ extension = [{ range = "1000-1024", contact = "sip:{id}@127.0.0.60:5080", qualif
 route = [{ prefix = "9", strip = 1, trunk = "out" }]
 "#;
 
-/// Phones that ring until `answers` is set.
+/// Mock far-end phones that ring until `should_answer` is set.
 #[derive(Default)]
 struct FarSide {
     answers: bool,
     /// The Call-IDs and branches of initial INVITEs, by called number.
     calls: BTreeMap<String, BTreeSet<(String, Option<String>)>>,
-    /// Call-IDs that had an ACK.
+    /// Call-IDs that received an ACK.
     acked: BTreeSet<String>,
-    /// Call-IDs that had a re-INVITE.
+    /// Call-IDs that received a re-INVITE.
     reinvited: BTreeSet<String>,
 }
 
@@ -139,7 +139,7 @@ fn await_acks(cluster: &Cluster, carrier: &Mutex<FarSide>, count: usize) {
     );
 }
 
-/// Each kill waits for 0 to 20 customers to ring. They answer while the calls fail over.
+/// Each round kills a node once 0 to 20 customers are ringing. They answer while the calls fail over.
 #[test]
 #[ignore = "make test-long PART=failover"]
 fn a_thousand_retried_dials_ring_once_each() {
@@ -153,7 +153,7 @@ fn a_thousand_retried_dials_ring_once_each() {
         for slot in 0..BURST {
             let (nodes, sender, customer) = (nodes.clone(), sender.clone(), round * BURST + slot);
             std::thread::spawn(move || {
-                // Staggered, so that the kill finds requests in every phase.
+                // Staggered, so that the kill hits requests in every phase.
                 std::thread::sleep(Duration::from_millis((slot * (round % 4)) as u64));
                 sender.send((customer, dial(&nodes, victim, customer))).expect("the test waits");
             });

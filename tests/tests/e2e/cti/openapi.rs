@@ -1,4 +1,4 @@
-//! The REST API as integrators meet it: a validator, a generated client, the manual's examples and a fuzzer.
+//! The REST API from an integrator's side: a spec validator, a generated client, the manual's examples and a fuzzer.
 
 use std::net::Ipv4Addr;
 use std::path::Path;

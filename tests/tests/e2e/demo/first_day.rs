@@ -1,5 +1,4 @@
-//! The first day with the exchange, as its users see it: an office with one trunk, and a hotline
-//! with two queues.
+//! First-day user scenarios: an office with one trunk, and a hotline with two queues.
 
 use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::path::Path;
@@ -18,13 +17,13 @@ use crate::operations::alarms::{is_over, stands};
 
 const CARRIER_HZ: u32 = 620;
 const REPAIRS_HZ: u32 = 900;
-/// A number in town that is not one of the office.
+/// A local PSTN number that does not belong to the office.
 const OUTSIDE: &str = "030987650";
-/// Two days: the office keeps its records for one.
+/// Two days, which exceeds the office's one-day CDR retention.
 const LEAP_H: usize = 48;
 
-/// An office in Berlin. Its trunk has room for four calls of an extension and five of the device
-/// 2001, which has a fixed address.
+/// An office in Berlin. Its trunk has capacity for four calls from one extension plus five from device 2001, which has
+/// a static address.
 const OFFICE: &str = r#"
 [cluster]
 service_addresses = ["127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.4", "127.0.0.5", "127.0.0.6"]
@@ -61,7 +60,7 @@ prefix = "0"
 trunk = "telco"
 "#;
 
-/// A hotline in Beijing: agent a1 serves one queue, a2 both. Callers in town come over a trunk.
+/// A hotline in Beijing: agent a1 serves one queue, a2 both. PSTN callers arrive over a trunk.
 const HOTLINE: &str = r#"
 [cluster]
 service_addresses = ["127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.4", "127.0.0.5", "127.0.0.6"]
@@ -119,7 +118,8 @@ sources = ["127.0.0.71/32"]
 qualify_s = 0
 "#;
 
-/// A cluster with this site. `prepare` adds files to its folder and variables to the environment.
+/// Starts a cluster with this site config. `prepare` adds files to the site directory and returns environment
+/// variables.
 fn start(site: &str, prepare: impl FnOnce(&Path) -> Vec<(String, String)>) -> Cluster {
     Cluster::start_in("first_day.toml", |folder| {
         std::fs::write(folder.join("first_day.toml"), site).expect("the folder is ours");
@@ -131,7 +131,7 @@ fn at(last: u8) -> IpAddr {
     IpAddr::from([127, 0, 0, last])
 }
 
-/// Both ends of a talk between a phone and the one that answers the number it calls.
+/// Connects a call from `from` to `number`, which `to` answers. Returns the caller's and the callee's leg.
 fn talk(from: &Phone, server: SocketAddr, number: &str, to: &Phone) -> [Call; 2] {
     let before = to.calls().len();
     let call = from.call(server, number);
@@ -140,7 +140,7 @@ fn talk(from: &Phone, server: SocketAddr, number: &str, to: &Phone) -> [Call; 2]
     [call, taken.expect("it was answered there")]
 }
 
-/// So many talks of one phone with the carrier at the same time, shared among the nodes.
+/// Connects `count` concurrent calls from one phone to the carrier, spread across the nodes.
 fn talks(cluster: &Cluster, from: &Phone, carrier: &Phone, count: usize) -> Vec<Call> {
     let servers = cluster.sip().iter().cycle().take(count);
     let talking = servers.map(|server| {
@@ -150,7 +150,7 @@ fn talks(cluster: &Cluster, from: &Phone, carrier: &Phone, count: usize) -> Vec<
     talking.collect()
 }
 
-/// The user in the Request-URI with which the exchange calls `to` when `from` dials a number.
+/// The Request-URI user part of the INVITE that `to` receives when `from` dials `number`.
 fn sent(cluster: &Cluster, from: &Phone, number: &str, to: &Phone) -> String {
     let [call, taken] = talk(from, cluster.service(0), number, to);
     call.hang_up();
@@ -161,7 +161,7 @@ fn sent(cluster: &Cluster, from: &Phone, number: &str, to: &Phone) -> String {
     user.unwrap_or_default().to_owned()
 }
 
-/// Waits until no call is left, so that the next ones find every channel free.
+/// Waits until all calls have ended, so that subsequent calls find every channel free.
 fn quiet(cluster: &Cluster) {
     eventually(DEADLINE, "every call is over", || {
         let calls = cluster.api(1).list("/v1/calls")?;
@@ -176,7 +176,7 @@ fn channels_in_use(cluster: &Cluster, wanted: usize) {
     });
 }
 
-/// The row, of a live call or of a record, that has this dialog.
+/// Finds the active call or CDR that has a leg with this call's Call-ID.
 fn row_of(rows: Vec<Value>, call: &Call) -> Option<Value> {
     let is_own = |leg: &Value| leg["sip_call_id"] == call.id();
     let has_own = |row: &Value| {
@@ -250,7 +250,7 @@ fn an_office_calls_and_is_called_on_its_first_day() {
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
-/// An extension has four calls outside, and is refused more. That is an alarm. Returns the four.
+/// An extension is limited to four outbound calls; further ones are refused and raise an alarm. Returns the four calls.
 fn calls_out_are_bounded(cluster: &Cluster, phone: &Phone, carrier: &Phone) -> Vec<Call> {
     println!("a fifth call outside is refused, again and again");
     let talking = talks(cluster, phone, carrier, 4);
@@ -271,8 +271,7 @@ fn calls_out_are_bounded(cluster: &Cluster, phone: &Phone, carrier: &Phone) -> V
     talking
 }
 
-/// A fixed device takes the other channels. Then its youngest call makes room for an emergency
-/// call.
+/// A static device fills the remaining channels. An emergency call then preempts its newest call.
 fn emergency_call_takes_a_channel(cluster: &Cluster, phone: &Phone, carrier: &Phone, talking: &[Call]) {
     println!("a fixed device has more than four calls outside; then the trunk is full");
     let device = Phone::at((at(60), 5_080).into(), "2001", "", 800);
@@ -298,7 +297,7 @@ fn emergency_call_takes_a_channel(cluster: &Cluster, phone: &Phone, carrier: &Ph
     quiet(cluster);
 }
 
-/// The clocks of all nodes leap over the days for which records are kept.
+/// Jumps every node's clock past the CDR retention period.
 fn old_records_go_everywhere(cluster: &Cluster, clock: &Clock) {
     println!("two days later the records are gone at every node");
     for node in 1..=3 {
@@ -313,13 +312,13 @@ fn old_records_go_everywhere(cluster: &Cluster, clock: &Clock) {
         eventually(DEADLINE, &format!("node {node} has no record left"), || {
             cluster.api(node).cdrs()?.is_empty().then_some(())
         });
-        // Its hour is elapsed time, which a jump of the date does not shorten.
+        // The alarm's one-hour window uses monotonic time, so a wall-clock jump does not clear it.
         stands(cluster, node, "SW0304");
     }
     alike(cluster);
 }
 
-/// People who call the hotline. The last two write the numbers of others into From.
+/// Hotline callers. The last two spoof another caller's number in the From header.
 struct Callers {
     regular: Phone,
     other: Phone,
@@ -342,14 +341,14 @@ impl Callers {
     }
 }
 
-/// A caller whom the queue behind `number` has answered.
+/// Calls the queue at `number` and waits until the call is answered.
 fn waits(cluster: &Cluster, phone: &Phone, number: &str) -> Call {
     let call = phone.call(cluster.service(0), number);
     assert!(call.answered(DEADLINE), "{number}: {:?}", call.view());
     call
 }
 
-/// Waits until a caller has this place in the queue. Returns the row of the call.
+/// Waits until the caller has this queue position. Returns the call's row.
 fn is_at(cluster: &Cluster, call: &Call, place: u64) -> Value {
     eventually(DEADLINE, &format!("the caller is at place {place}"), || {
         let row = row_of(cluster.api(1).list("/v1/calls")?, call)?;
@@ -401,7 +400,7 @@ fn a_hotline_knows_its_customers_on_its_first_day() {
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
-/// Nobody is at work: callers wait in the order of their turns.
+/// No agent is signed in, so all callers stay queued and their positions can be checked.
 fn false_numbers_have_no_place_or_priority(cluster: &Cluster, callers: &Callers) {
     println!("the place of a caller who calls again is kept for the true number");
     let left = waits(cluster, &callers.regular, "4008");
@@ -431,8 +430,8 @@ fn false_numbers_have_no_place_or_priority(cluster: &Cluster, callers: &Callers)
     quiet(cluster);
 }
 
-/// The customer is offered to agent a2, everybody else to a1, who has been free for longer. Then
-/// both agents talk, with a caller of each queue, and hold. Returns these calls.
+/// The customer is offered to their owner, a2, and other callers to a1, who has been idle longer. Both agents then
+/// answer a call, one from each queue, and put it on hold. Returns these calls.
 fn own_agent_is_for_the_customer(cluster: &Cluster, callers: &Callers, [first, second]: &[Phone; 2]) -> [Call; 2] {
     println!("the customer's own agent is rung for the true number only");
     let call = waits(cluster, &callers.customer, "4008");
@@ -460,7 +459,7 @@ fn own_agent_is_for_the_customer(cluster: &Cluster, callers: &Callers, [first, s
     [call, repair]
 }
 
-/// The only agent of a queue talks, and two more callers come.
+/// The queue's only agent is busy, and two more callers arrive.
 fn callers_wait_while_everybody_talks(cluster: &Cluster, callers: &Callers) {
     println!("two wait and nobody is free: one alarm, until they have left");
     let waiting = [&callers.regular, &callers.customer].map(|phone| waits(cluster, phone, "4009"));
@@ -483,7 +482,7 @@ fn callers_wait_while_everybody_talks(cluster: &Cluster, callers: &Callers) {
     let mut console = Terminal::start(&command, 24, 80);
     console.send("2");
     let is_shown = |line: &str| {
-        // The selected row and one that needs somebody have marks.
+        // Strip the markers of the selected row and of rows that need attention.
         let row = line.trim_start_matches(['▸', '!', ' ']);
         let words: Vec<&str> = row.split_whitespace().collect();
         words.starts_with(&["repairs", "2"]) && words.get(6) == Some(&"100%")

@@ -1,4 +1,4 @@
-//! The demo.
+//! End-to-end scenarios of typical deployments, and the demo.
 
 mod first_day;
 mod traffic;

@@ -1,5 +1,5 @@
-//! A new agent's first call, in Chromium and real terminals, with no admin token after set-up: hiring, login, IVR
-//! data, consult, transfer and wrap-up across a node failure, and the report.
+//! A new agent's first call, in Chromium and real terminals, with no admin token after setup: onboarding, login, IVR
+//! data, consultation, transfer and wrap-up across a node failure, and the report.
 
 use std::path::Path;
 use std::process::Command;
@@ -216,7 +216,7 @@ fn cli(cluster: &Cluster, user: &str, line: &str) -> Command {
     command
 }
 
-/// A list as the supervisor sees it; null if the command fails.
+/// The output of `NOUN list` as the supervisor; null if the command fails.
 fn list(cluster: &Cluster, noun: &str) -> Value {
     let (_, out, _) = programs::run(&mut cli(cluster, "sue", &format!("--json {noun} list")));
     serde_json::from_str(&out).unwrap_or_default()

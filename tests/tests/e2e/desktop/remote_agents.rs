@@ -35,7 +35,7 @@ fn pebble(cluster: &Cluster) -> [Server; 2] {
     servers
 }
 
-/// Runs certbot, and returns the certificate that it has obtained.
+/// Runs certbot and returns the issued certificate.
 fn certbot(cluster: &Cluster, arguments: &str) -> String {
     let script = format!(
         "certbot {arguments} -n --server https://127.0.0.1:14000/dir --config-dir le --work-dir le --logs-dir le"
@@ -62,7 +62,7 @@ fn await_served(cluster: &Cluster, certificate: &str) {
     }
 }
 
-/// Clients of both CAs reach the API, and the softphone is sent to the public name.
+/// Clients that trust either CA reach the API, and the softphone is configured with the public name.
 fn assert_clients_connect(cluster: &Cluster) {
     let folder = cluster.site_folder();
     let (_, token, _) = cluster.command(&["token", "create", "--role", "agent", "--agent", "a1"]);
@@ -124,7 +124,7 @@ fn public_and_node_certificates_rotate_during_a_call() {
     assert_ne!(first, second);
     await_served(&cluster, &second);
 
-    // The follower's key is due when node 3 reconnects.
+    // Makes the follower's key due for rotation by the time node 3 reconnects.
     let follower = 3 - cluster.leader();
     clock.expect("made").leap(cluster.pid(follower), 1);
     cluster.restart(3);
@@ -146,7 +146,7 @@ fn public_and_node_certificates_rotate_during_a_call() {
     eventually(DEADLINE, "the alarm clears", || (!has_alarm()).then_some(()));
 }
 
-/// The company's router with the forwards of six service addresses, and the source NAT of the agent's home.
+/// The company router with port forwards for six service addresses, and the source NAT of the agent's home router.
 const ROUTERS: &str = r#"
     for address in 203.0.113.5 198.51.100.7 198.51.100.9; do ip address add $address/32 dev lo; done
     sysctl -qw net.ipv4.conf.all.route_localnet=1
@@ -160,7 +160,7 @@ const ROUTERS: &str = r#"
     printf '#!/bin/sh\nexec %s --no-proxy-server --host-resolver-rules="MAP pbx.example.com 203.0.113.5" "$@"' "$BROWSER" >browser
     chmod +x browser"#;
 
-/// Calls an agent whose browser is behind NAT, and reaches only the forwards that `site check` prints.
+/// Calls an agent whose browser is behind NAT and can reach only the port forwards that `site check` prints.
 fn call_agent_at_home(blocks_udp: bool) {
     let Some(program) = browser::install() else {
         return;
@@ -217,7 +217,7 @@ fn call_agent_at_home(blocks_udp: bool) {
     page.shows(DEADLINE, "On call");
     hear_each_other(&mut page, &phone);
 
-    // This node has both the call and the page's address.
+    // This node owns the call and serves the page's address.
     cluster.kill(cluster.holder(cluster.service(0)));
     hear_each_other(&mut page, &phone);
     eventually(DEADLINE, "the agent hangs up", || {

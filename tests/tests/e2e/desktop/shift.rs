@@ -1,5 +1,5 @@
-//! An agent's page in a real browser: a shift with a call, a note, a case, and the death of the node that served
-//! the page; and the page as the agent's phone.
+//! The agent desktop in a real browser: a shift with a call, a note, a case and a failure of the node serving the page;
+//! and the softphone.
 
 use std::path::Path;
 use std::time::Duration;
@@ -12,12 +12,12 @@ use strowger_tests::latency;
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-/// The page promises to go on with another node within a second; the rest is for a busy machine.
+/// The desktop must fail over to another node within a second; the rest is margin for a loaded machine.
 const MOVED_MAX: Duration = Duration::from_millis(1_500);
-/// A caller who leaves at once has had no talk, and nothing is wrapped up.
+/// A call that ends immediately has no talk time, and so no wrap-up.
 const TALK: Duration = Duration::from_secs(2);
 
-/// The page of agent a1 at node 1, after logging in by a link.
+/// Opens agent a1's desktop on node 1, logging in with a token link.
 pub(crate) fn page(cluster: &Cluster, program: &Path) -> Browser {
     let words = ["token", "create", "--role", "agent", "--agent", "a1"];
     let (code, token, err) = cluster.command(&words);
@@ -30,12 +30,12 @@ pub(crate) fn page(cluster: &Cluster, program: &Path) -> Browser {
     page
 }
 
-/// Waits for the agent's own state. The directory uses the same words for colleagues.
+/// Waits for the agent's own state. Scoped to `#state` because the directory shows the same labels for colleagues.
 pub(crate) fn await_state(page: &mut Browser, state: &str) {
     page.shows_in(DEADLINE, "#state", state);
 }
 
-/// A number clicked on another page is called only after a question.
+/// A click-to-dial link from another page dials only after confirmation.
 fn clicked_number_is_a_question(cluster: &Cluster, page: &mut Browser) {
     page.run("location.assign('/agent?dial=tel:%2B861020000010')");
     page.shows(DEADLINE, "Call +861020000010?");
@@ -103,7 +103,7 @@ fn an_agent_works_in_a_browser_while_its_node_dies() {
     assert!(call.ended(DEADLINE).is_some());
     page.shortcut("r");
     await_state(&mut page, "Ready");
-    // It is not due yet.
+    // The case is not due yet.
     page.shortcut("v");
     page.shows(DEADLINE, "Complaint: It leaks");
     println!("the case that was typed before the kill is opened with the end of wrap-up");
@@ -119,7 +119,7 @@ fn an_agent_works_in_a_browser_while_its_node_dies() {
     page.shows(DEADLINE, "No new calls");
 }
 
-/// The next call rings in the middle of a note, and in the middle of the subject of a case.
+/// The next call rings while the agent is typing a note, and again while typing a case subject.
 fn texts_stay_with_their_call(cluster: &Cluster, page: &mut Browser, (phone, caller): (&Phone, &Phone)) {
     page.shortcut("r");
     await_state(page, "Ready");
@@ -171,7 +171,7 @@ fn texts_stay_with_their_call(cluster: &Cluster, page: &mut Browser, (phone, cal
     println!("the rest of another text presses no key");
 }
 
-/// Waits until the page and the phone have heard each other for a second more.
+/// Waits for another second of audio at the phone, and for audio at the softphone.
 pub(crate) fn hear_each_other(page: &mut Browser, phone: &Baresip) {
     let before = phone.loud_tenths();
     eventually(DEADLINE, "the phone hears the page", || (phone.loud_tenths() >= before + 5).then_some(()));
@@ -224,7 +224,7 @@ fn page_is_a_phone_and_talks_on_while_a_node_dies() {
         (phone.loud_tenths() == before).then_some(())
     });
     page.shortcut("m");
-    // Answer must not hang up.
+    // The Answer shortcut must not hang up a connected call.
     page.shortcut("Enter");
     let (code, _, error) = cluster.command(&["agent", "sign-in", "a1"]);
     assert_eq!(code, 0, "{error}");

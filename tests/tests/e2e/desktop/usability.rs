@@ -17,7 +17,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use crate::desktop::shift::{await_state, page};
 
 const LATENCY: Duration = Duration::from_secs(1);
-/// Records the page's commands, its completed reads of the desk, and whether it ever reported an outage or failover.
+/// Records the page's commands, its completed desk state polls, and whether it ever reported an outage or failover.
 const OBSERVE: &str = "{ Object.assign(window, { commands: [], reads: 0, hadTrouble: false });
     const send = fetch;
     window.fetch = async (url, options) => {
@@ -52,7 +52,7 @@ fn caller() -> Phone {
     Phone::new([127, 0, 0, 71].into(), "01020000010", "", 620)
 }
 
-/// Types every key as the first of a text, and then whole texts.
+/// Types each key on its own, as the start of a text, and then whole sentences.
 fn assert_typing_is_inert(page: &mut Browser) {
     page.run("commands.length = 0");
     for key in " \nabcdefghijklmnopqrstuvwxyzAN123*+!#".chars() {
@@ -81,7 +81,7 @@ fn typing_changes_no_state() {
     await_state(&mut page, "Ready");
     assert_typing_is_inert(&mut page);
 
-    // The call closes the dialog under the typist, and the focus returns to a button.
+    // The incoming call closes the dialog mid-typing, and focus returns to a button.
     page.run("document.getElementById('do-help').focus()");
     page.shortcut("d");
     page.press_each("Tom");
@@ -100,7 +100,7 @@ fn typing_changes_no_state() {
     page.shortcut("r");
     await_state(&mut page, "Ready");
 
-    // Beside a conversation, single keys are off even for those who chose them.
+    // While a chat is open, single-key shortcuts are disabled even if the agent enabled them.
     let mut visitor = Visitor::new(cluster.api(1).base(), 1);
     visitor.say("Hello");
     page.click(".offered .go");

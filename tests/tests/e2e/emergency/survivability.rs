@@ -10,7 +10,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use crate::cluster::quorum_loss::service_of;
 use crate::trunk::registration;
 
-/// The first destination is dead, and all extensions present one number.
+/// The first destination is unreachable, and all extensions present the same caller ID.
 const TRUNK: &str = r#"
 [[trunk]]
 name = "telco"
@@ -23,7 +23,7 @@ prefix = "0"
 trunk = "telco"
 "#;
 
-/// A cluster, the emergency service (700 Hz), and extension 1001 (440 Hz). Both answer.
+/// Starts a cluster, the PSAP (700 Hz) and extension 1001 (440 Hz). Both phones auto-answer.
 fn start() -> (Cluster, Phone, Phone) {
     let cluster = Cluster::start_with("basic.toml", |folder| {
         let path = folder.join("basic.toml");
@@ -84,7 +84,7 @@ fn emergency_call_and_callback_work_without_quorum() {
     answered.ended(DEADLINE).expect("the BYE is passed on");
     assert_eq!(status(&phone, "1002"), Some(503));
 
-    // The phone is registered at a dead node. One callback for each address shows that none is rebalanced away.
+    // The phone is registered on a dead node. One callback per address shows that no address is rebalanced away.
     let callbacks = held.iter().map(|address| {
         let before = phone.calls().len();
         let callback = psap.call(*address, "4008");
@@ -131,7 +131,7 @@ fn survivor_registers_at_the_carrier_for_the_callback() {
     for node in [survivor % 3 + 1, (survivor + 1) % 3 + 1] {
         cluster.kill_process(node);
     }
-    // At once: the lease has not run out yet.
+    // Call immediately, before the lease expires.
     let call = phone.call(service, "112");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.hang_up();

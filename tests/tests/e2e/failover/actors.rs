@@ -13,7 +13,7 @@ use crate::failover::reinvite::{answers, hears};
 
 const ENTITIES: [(&str, &str); 4] = [("trunk", "telco"), ("queue", "main"), ("agent", "amy"), ("agent", "bob")];
 
-/// A caller talks to amy, while bob works off the campaign.
+/// A caller is connected to amy, while bob handles the campaign's calls.
 struct Centre {
     cluster: Cluster,
     carrier: Carrier,
@@ -49,7 +49,8 @@ impl Centre {
         assert_eq!(code, 0, "{arguments:?}: {error}");
     }
 
-    /// Waits until the actor runs exactly once and `fits` its node and restarts. Returns the node.
+    /// Waits until exactly one instance of the actor runs, with a node and restart count that satisfy `predicate`.
+    /// Returns the node.
     fn actor(&self, (kind, id): (&str, &str), fits: impl Fn(u64, u64) -> bool) -> u64 {
         eventually(DEADLINE, &format!("{kind} {id} runs"), || {
             let mut actors = self.cluster.command_list(&["actor", "list"]);
@@ -64,7 +65,7 @@ impl Centre {
         self.cluster.any_api().list("/v1/alarms")?.into_iter().find(|alarm| alarm["code"] == code)
     }
 
-    /// Every actor still has its effects, and has not repeated any.
+    /// Asserts that every actor still performs its side effects, with no duplicates.
     fn assert_working(&mut self) {
         let probes = || [&self.phones[1], &self.gateway].map(Phone::options_seen);
         let before = probes();

@@ -1,13 +1,12 @@
-//! Faults of every class, drawn from a seed, under live calls, queued callers, agents who sign
-//! in and out, and clients that write and read. No call is lost, each leaves one record, and
-//! clients are told nothing that is not true.
+//! Chaos tests: seeded faults of every class, under active calls, queued callers, agents signing in and out, and API
+//! clients that read and write. No call is lost, each leaves exactly one CDR, and API responses are linearizable.
 //!
-//! Two of three faults are cut links, pauses and vanished machines. No node is declared down that the
-//! fault did not touch, or that was paused or cut off for 200 ms at most.
+//! Two of three faults are link cuts, pauses and power losses. A node must not be declared down if the fault did not
+//! affect it, or paused or partitioned it for 200 ms at most.
 //!
-//! At most a minority of the nodes is affected at once (the loss of the majority is a class of
-//! its own), and the next fault comes after the cluster has recovered. The nodes are in network
-//! namespaces. Without the rights for that, each test says that it saw nothing.
+//! At most a minority of the nodes is affected at once (majority loss is a separate class), and the next fault starts
+//! after the cluster has recovered. The nodes run in network namespaces; without the privileges for that, each test
+//! reports that it was skipped.
 
 pub mod checks;
 mod clients;
@@ -34,17 +33,17 @@ use self::faults::{Class, Expected, Fault};
 use self::load::Load;
 use self::readers::Readers;
 
-/// The size of a run.
+/// The parameters of a run.
 struct Extent {
     nodes: u8,
     faults: usize,
-    /// Calls that talk all the time.
+    /// Calls that stay connected throughout.
     calls: usize,
-    /// Callers who call the queue again and again.
+    /// Callers who call the queue in a loop.
     callers: usize,
 }
 
-/// A number from an environment variable.
+/// Parses an environment variable.
 fn asked<T: std::str::FromStr>(name: &str) -> Option<T> {
     std::env::var(name).ok()?.trim().parse().ok()
 }
@@ -64,7 +63,7 @@ fn site(nodes: u8) -> Site {
 #[derive(Default)]
 struct Tally {
     faults: BTreeMap<Class, usize>,
-    /// How long the ends of talking calls heard nothing, in ms, by class of fault.
+    /// Audio gaps on the legs of connected calls, in ms, by fault class.
     gaps: BTreeMap<Class, Vec<f64>>,
     caught_up: Vec<f64>,
     /// See [`Expected::is_overlong`].
@@ -72,7 +71,7 @@ struct Tally {
 }
 
 impl Tally {
-    /// The number of cut links, pauses and vanished machines.
+    /// The number of link cuts, pauses and power losses.
     fn unannounced(&self) -> usize {
         let faults = self.faults.iter();
         let faults = faults.filter(|(class, _)| class.is_unannounced());
@@ -104,7 +103,6 @@ impl Tally {
     }
 }
 
-/// A random seed.
 fn any_seed() -> u64 {
     let now = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
     now.as_secs() % 1_000_000
@@ -179,12 +177,11 @@ fn run(extent: &Extent, seed: u64) {
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
-/// The seed of the short run that belongs to every change. Its faults are of different kinds: a kill,
-/// the loss of the majority, a vanished machine, a silent host, a short pause, and a split. None of them
-/// lasts long.
+/// The seed of the short run. It yields a mix of brief faults: a kill, a majority loss, a power loss, a frozen host, a
+/// short pause and a partition.
 const SHORT_SEED: u64 = 98_758;
 
-/// The short run that belongs to every change.
+/// The short run, for checking every change.
 #[test]
 #[ignore = "make test-long PART=failover"]
 fn a_few_faults_lose_nothing() {
@@ -216,5 +213,5 @@ fn five_nodes_under_many_faults_lose_nothing() {
     run(&extent, asked("SEED").unwrap_or_else(any_seed));
 }
 
-/// If something takes longer than this, even on a busy machine, it counts as not happening.
+/// How long to wait for a condition; generous enough for a loaded machine.
 const PATIENCE: Duration = Duration::from_secs(30);

@@ -1,8 +1,8 @@
-//! Service addresses move between machines of one network: each node puts its addresses on its
-//! interface and announces them, so that phones notice nothing.
+//! Floating service addresses on one network: each node adds its addresses to its interface and announces them, so
+//! failover is transparent to phones.
 //!
-//! Three nodes in network namespaces on one bridge, phones in a fourth. Without the rights for
-//! that, each test says that it saw nothing.
+//! Three nodes run in network namespaces on one bridge, and the phones in a fourth. Without the privileges for that,
+//! each test reports that it was skipped.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
@@ -18,9 +18,9 @@ use strowger_tests::phone::message::response_to;
 use strowger_tests::phone::{Call, Phase, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-/// The address of the carrier's machine.
+/// The carrier's host.
 const CARRIER: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 73, 0, 120));
-/// Longer than an address stays on the machine of a dead daemon.
+/// Longer than an address stays on the host after its daemon dies.
 const EXPIRED: Duration = Duration::from_secs(8);
 
 fn site() -> Site {
@@ -42,7 +42,7 @@ trunk = "carrier"
     Site::new(Takeover::Address, (1..=3).map(moving)).and(&carrier).with_one_agent()
 }
 
-/// A phone that registered through service address `at`.
+/// An auto-answering phone registered through service address number `index`.
 fn phone(at: u8, user: &str, hz: u32) -> Phone {
     let phone = Phone::new(phones(), user, &secret(user), hz);
     assert_eq!(phone.register(moving(at), 600), Some(200), "{user}");
@@ -320,7 +320,7 @@ fn phone_that_rang_over_a_lost_connection_is_not_found_busy() {
     let at = (1..=3).find(|at| holder(&cluster, *at) == victim);
     let at = at.expect("each node holds an address");
     let called = Phone::over_tcp(phones(), moving(at), "1009", &secret("1009"));
-    // It is busy until the first INVITE has been cancelled.
+    // The phone responds with busy until the first INVITE has been cancelled.
     let mut is_ringing = false;
     called.set_script(move |request| {
         is_ringing &= request.method() != Some("CANCEL");

@@ -37,7 +37,7 @@ fn run(cluster: &Apart, arguments: &[&str]) -> String {
     out
 }
 
-/// Agent a1's desktop and softphone are at node 1, in a queue call that `owner` has.
+/// Agent a1's desktop and softphone are connected to node 1, in a queue call owned by node `owner`.
 fn browser_call(owner: u8) -> Option<(Apart, Browser, Baresip)> {
     let chromium = browser::install()?;
     let cluster = Apart::start(site().text(), &passwords())?;
@@ -129,7 +129,7 @@ fn softphone_ignores_a_stall_but_leaves_an_isolated_node() {
     assert_call_continues(&cluster, &mut page, &mut caller);
 }
 
-/// Agent a1's TLS phone is registered at node 1, in a queue call that `owner` has.
+/// Agent a1's TLS phone is registered on node 1, in a queue call owned by node `owner`.
 fn tls_call(owner: u8) -> Option<(Apart, Baresip, Phone, Call)> {
     let cluster = Apart::start(site().agent("a2", "1002", "main").text(), &passwords())?;
     let mut agent = Baresip::start_encrypted(&Account {
@@ -151,7 +151,7 @@ fn tls_call(owner: u8) -> Option<(Apart, Baresip, Phone, Call)> {
     Some((cluster, agent, caller, call))
 }
 
-/// The phone registers at its backup server, and gets the caller back.
+/// The phone registers with its backup server and is reconnected to the caller.
 fn assert_reconnects(cluster: &Apart, agent: &mut Baresip, call: &Call) {
     call.audio().forget();
     let account = format!(

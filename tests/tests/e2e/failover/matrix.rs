@@ -1,6 +1,5 @@
-//! The takeover matrix: every state in which a call can be when its node dies, and the result,
-//! with addresses that move and with re-INVITEs. If the interface names a state without a row
-//! here, the test fails.
+//! The failover matrix: every state a call can be in when its node dies, and the expected outcome, with floating
+//! addresses and with re-INVITEs. The test fails if the API has a call state that no case covers.
 
 mod holding;
 mod menu;
@@ -22,69 +21,67 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 use crate::failover::reinvite::hears;
 
-/// For states that wait for the pause of a callback, or for a phone that is gone.
+/// Timeout for states that wait for a callback's retry delay or for an unreachable phone.
 const LATE: Duration = Duration::from_secs(45);
-/// For the turn of one node to call back, which comes by chance.
+/// Timeout for the victim node to be the one that places a callback, which is a matter of chance.
 const TURNS: Duration = Duration::from_mins(3);
-/// How much the talk time of a record may differ from the phones', since it is counted from
-/// commit to commit.
+/// How far a CDR's talk time may differ from the phones', since it is measured from commit to commit.
 const TRUE_MS: u64 = 2_000;
-/// The tones of callers, and of the parties they talk with.
+/// The tones of callers and of their peers.
 const CALLER_HZ: u32 = 440;
 const OTHER_HZ: u32 = 620;
 const AT_ONCE: Policy = Policy::Answer { after: Duration::ZERO, talk: None };
 
-/// A cluster one node of which is to die.
+/// A cluster with one node that is about to be killed.
 struct Scene {
     cluster: Apart,
     takeover: Takeover,
     victim: u64,
-    /// A service address of that node.
+    /// A service address of the victim.
     dying: SocketAddr,
     living: SocketAddr,
 }
 
-/// A call in a certain state, with its phones.
+/// A call that has been set up in a given state, with its phones.
 struct Begun {
     phones: Vec<Phone>,
-    /// The caller's call comes first.
+    /// The caller's leg comes first.
     calls: Vec<Call>,
-    /// A request that the dying node had received.
+    /// A request that is in flight to the victim.
     asked: Option<JoinHandle<Option<u16>>>,
-    /// The callback, if this call is an attempt of one.
+    /// The callback's ID, if this call is a callback attempt.
     callback: Option<Value>,
-    /// When two parties were connected who had talked with a third before.
+    /// When the two parties were connected, if they were previously connected to a third.
     connected: Option<Instant>,
 }
 
-/// One state of a call.
+/// A test case for one call state.
 struct Row {
     name: &'static str,
-    /// Its name in lists.
+    /// The call state as the API reports it.
     word: &'static str,
-    /// The call enters the state by itself a moment before the kill, so that lists hardly ever show
-    /// it.
+    /// For a transient state that the API hardly ever shows: triggers it just before the kill.
     passes: Option<fn(&Begun)>,
     /// The extension or number of the caller.
     from: &'static str,
-    /// Brings a call into the state.
+    /// Sets up a call in this state.
     begin: fn(&Scene) -> Begun,
-    /// Actions right after the death of the node.
+    /// Runs immediately after the node is killed.
     meanwhile: fn(&mut Begun),
-    /// Checks the result. Returns the ends of caller and other party, if they talk then.
+    /// Checks the outcome. Returns the legs of the caller and the peer, if they end up connected.
     after: fn(&Scene, &mut Begun) -> Option<[Call; 2]>,
-    /// The dispositions of its records.
+    /// The expected CDR dispositions.
     records: &'static [&'static str],
 }
 
 fn nothing(_: &mut Begun) {}
 
-/// How many states at the begin of [`ROWS`] are begun first, since that takes long.
+/// The number of leading [`CASES`] that are set up first, because their setup is slow.
 const SLOW: usize = 2;
-/// How many at its end are begun last, since they soon pass by themselves.
+/// The number of trailing cases that are set up last, because their states are short-lived.
 const SHORT_LIVED: usize = 3;
 
-/// All states. Those in between are begun at the same time.
+/// All cases. Those between the slow and the short-lived ones are set up concurrently.
 fn rows() -> impl Iterator<Item = &'static Row> {
     let all: &'static [Row] = &ROWS;
     let (slow, others) = all.split_at(SLOW);
@@ -290,7 +287,7 @@ const ROWS: [Row; 18] = [
         after: |scene, begun| {
             let asked = begun.asked.take().expect("somebody asked");
             let status = asked.join().expect("the phone asserts nothing");
-            // A message to the old address is lost, and repeated.
+            // The request to the dead holder is lost, and the phone retransmits it.
             if matches!(scene.takeover, Takeover::Address) {
                 assert_eq!(status, Some(200), "the next holder answers");
             }
@@ -404,7 +401,7 @@ const ROWS: [Row; 18] = [
     },
 ];
 
-/// The call that rings at a phone within a short time.
+/// Waits for a ringing call on the phone.
 fn rings_now(phone: &Phone) -> Call {
     eventually(LATE, "a phone rings", || {
         let mut calls = phone.calls().into_iter();
@@ -412,14 +409,14 @@ fn rings_now(phone: &Phone) -> Call {
     })
 }
 
-/// Checks that the phone which rang rings again.
+/// Waits until the phone's first call ends and the phone rings again.
 fn rings_again(phone: &Phone) -> Call {
     let first = phone.incoming(0, DEADLINE).expect("as before");
     first.ended(DEADLINE).expect("the first ringing is over");
     rings_now(phone)
 }
 
-/// The same, and the phone then answers.
+/// Waits until the callee rings again, and answers.
 fn answered_anew(begun: &Begun) -> [Call; 2] {
     let again = rings_again(&begun.phones[1]);
     again.answer();
@@ -454,7 +451,7 @@ impl Scene {
         self.command(&["agent", "sign-in", agent]);
     }
 
-    /// A phone calls another one through the dying node.
+    /// One phone calls another through the victim.
     fn dials(&self, from: &str, to: &str) -> Begun {
         let caller = self.phone(from, CALLER_HZ);
         self.rings(caller, to, Policy::Ring)
@@ -473,15 +470,14 @@ impl Scene {
         Begun { phones: vec![caller, called], calls, asked: None, callback: None, connected: None }
     }
 
-    /// Two phones talk through the dying node.
+    /// Connects two phones through the victim.
     fn talks(&self, from: &str, to: &str) -> Begun {
         let begun = self.rings(self.phone(from, CALLER_HZ), to, AT_ONCE);
         begun.hear_each_other();
         begun
     }
 
-    /// A phone calls a number of the exchange through the dying node. Returns the phone of the
-    /// agent.
+    /// Calls a queue or IVR number through the victim. The result also holds the agent's phone.
     fn joins(&self, from: &str, to: &str, agent: &str) -> Begun {
         let caller = Phone::new(phones(), from, "", CALLER_HZ);
         let agent = self.phone(agent, OTHER_HZ);
@@ -490,9 +486,8 @@ impl Scene {
         Begun { phones: vec![caller, agent], calls: vec![call], asked: None, callback: None, connected: None }
     }
 
-    /// A caller requests a callback by key, and the dying node begins to call back. The nodes take
-    /// turns at that, so the callback is withdrawn and requested again until it is this node's
-    /// turn.
+    /// A caller requests a callback by DTMF, and the victim starts placing it. Any node may place a callback, so it is
+    /// cancelled and requested again until the victim does.
     fn is_called_back(
         &self,
         from: &str,
@@ -538,7 +533,7 @@ impl Scene {
         }
     }
 
-    /// Brings a call into each of these states.
+    /// Sets up a call for each case, concurrently.
     fn begin(&self, rows: &[&'static Row]) -> Vec<Begun> {
         thread::scope(|scope| {
             let begun = rows.iter().map(|row| {
@@ -574,8 +569,7 @@ impl Scene {
         told.ended(DEADLINE).expect("the other side is told");
     }
 
-    /// Checks that the records are as many as expected, and that the talk in the last one matches
-    /// the phones.
+    /// Checks the CDR dispositions, and that the last CDR's talk time matches the phones'.
     fn check_records(&self, row: &Row, begun: &Begun, pair: Option<&[Call; 2]>) {
         let own = |record: &Value| match &begun.callback {
             Some(id) => record["callback"] == *id,
@@ -598,7 +592,7 @@ impl Scene {
         let talked = u64::try_from(talked.expect("they talked").as_millis()).expect("not long");
         let record = records.last().expect("there is a record");
         let recorded = record["talk_ms"].as_u64().expect("a talk is recorded");
-        // Without the talks that a transfer ended.
+        // Exclude the talk time before each transfer.
         let before = record["transfers"].as_array().into_iter().flatten();
         let before = before.filter_map(|one| one["talk_ms"].as_u64());
         let recorded = recorded - before.sum::<u64>();
@@ -609,7 +603,7 @@ impl Scene {
         );
     }
 
-    /// The state of a row's call in lists.
+    /// The state of a case's call, as the API reports it.
     fn word(&self, row: &Row) -> Option<String> {
         state_of(row, &self.cluster.any_api().list("/v1/calls")?)
     }
@@ -628,13 +622,13 @@ impl Scene {
 }
 
 fn state_of(row: &Row, calls: &[Value]) -> Option<String> {
-    // A customer who is called back is the one who is called.
+    // In a callback, the customer is the called party.
     let own = |end: &str| calls.iter().find(|call| call[end] == row.from);
     let call = own("from").or_else(|| own("to"))?;
     call["state"].as_str().map(str::to_owned)
 }
 
-/// The results of threads, in order. Waits for all of them, so that each fault is printed.
+/// Joins all threads, so that every failure is printed, and returns their results in order.
 fn results<T>(threads: Vec<thread::ScopedJoinHandle<'_, T>>) -> Vec<T> {
     let results: Vec<_> = threads.into_iter().map(|one| one.join()).collect();
     let is_well = results.iter().all(Result::is_ok);
@@ -642,7 +636,7 @@ fn results<T>(threads: Vec<thread::ScopedJoinHandle<'_, T>>) -> Vec<T> {
     results.into_iter().flatten().collect()
 }
 
-/// Checks that every state in the interface has a row.
+/// Checks that the cases cover exactly the call states of the API.
 fn check_rows(cluster: &Apart) {
     let described = cluster.any_api().get("/v1/openapi.json");
     let described = described.expect("a node answers").json;
@@ -699,7 +693,7 @@ fn every_state_outlives_its_node(takeover: Takeover) {
         row.passes.inspect(|passes| passes(begun));
     }
     let killed_at = scene.cluster.kill(victim);
-    // Sound from before must not pass for sound after the death.
+    // Audio from before the kill must not count as audio after it.
     for call in begun.iter().flat_map(|begun| &begun.calls) {
         call.audio().forget();
     }

@@ -1,4 +1,4 @@
-//! Calls that outlive their node.
+//! Calls that survive the failure of their node.
 
 mod actors;
 pub(crate) mod chaos;

@@ -88,7 +88,7 @@ fn holder(cluster: &Apart, group: &[SocketAddr]) -> u8 {
 struct Parties {
     phone: Phone,
     carrier: Phone,
-    /// The carrier's and the phone's end of each call.
+    /// The carrier's and the phone's leg of each call.
     calls: Vec<(Call, Call)>,
 }
 
@@ -189,7 +189,7 @@ fn double_link_fault_ends_only_the_unacknowledged_call() {
     let gateway = Phone::new(at(CARRIER, 100).ip(), "5550002", "", 620);
     let established = gateway.call(at(CARRIER, 21), "4001");
     assert!(established.answered(DEADLINE), "{:?}", established.view());
-    // The first 20 s after startup count as following an outage.
+    // The first 20 s after startup are treated as post-outage recovery.
     assert!(established.ended(Duration::from_secs(20)).is_none());
     gateway.withhold_acks(true);
     let callee = parties.phone.incoming(0, DEADLINE).expect("it was answered");

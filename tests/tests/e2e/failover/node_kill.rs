@@ -1,5 +1,5 @@
-//! A node dies: its calls go on at the new holders of its addresses, with their audio, queue
-//! positions and records. All other calls notice nothing.
+//! When a node is killed, its calls continue on the new holders of its addresses, with audio, queue positions and CDRs
+//! intact. All other calls are unaffected.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -14,9 +14,9 @@ use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually, within_time};
 use strowger_tests::sipp::{Sipp, authentication};
 
-/// On an idle machine, all service addresses take new calls this long after a kill.
+/// On an idle machine, every service address accepts new calls within this time of a kill.
 pub(crate) const OUTAGE_MAX: Duration = Duration::from_secs(1);
-/// How long audio is watched across a kill.
+/// How long audio is observed after a kill.
 const WATCH: Duration = Duration::from_secs(4);
 
 /// Two phones in a call through one node.
@@ -28,7 +28,7 @@ struct Pair {
     phones: (Phone, Phone),
 }
 
-/// A caller who waits in the queue, through one node.
+/// A queued caller, connected through one node.
 struct Waiting {
     number: String,
     call: Call,
@@ -67,7 +67,7 @@ fn pair(cluster: &Cluster, holders: &BTreeMap<SocketAddr, u64>, node: u64, n: u3
     Pair { node, number: users[0].clone(), call, other, phones: (a, b) }
 }
 
-/// An address for one caller, because few strangers may call from the same one at once.
+/// A distinct IP address per caller, because concurrent guest calls are limited per source address.
 fn stranger(place: u64) -> IpAddr {
     IpAddr::from([127, 0, 1, u8::try_from(place).expect("few callers")])
 }
@@ -95,7 +95,7 @@ fn order_of(order: &[String], wanted: &[String]) -> Vec<String> {
     order.iter().filter_map(|from| wanted.iter().find(|number| from.contains(number.as_str()))).cloned().collect()
 }
 
-/// How long after the kill each service address took a new call.
+/// The time from the kill until each service address accepted a new call.
 fn outages(cluster: &Cluster, killed_at: Instant) -> Vec<(SocketAddr, Duration)> {
     let mut threads = Vec::new();
     for (index, &address) in cluster.sip().iter().enumerate() {
@@ -125,7 +125,7 @@ fn outages(cluster: &Cluster, killed_at: Instant) -> Vec<(SocketAddr, Duration)>
     threads.into_iter().map(|thread| thread.join().expect("it asserts nothing")).collect()
 }
 
-/// Kills one node under load, checks all promises, and starts it again.
+/// Kills one node under load, checks all failover guarantees, and restarts it.
 fn kill_and_check(cluster: &mut Cluster, victim: u64, round: usize) {
     let held = holders(cluster);
     let leads = cluster.leader() == victim;
@@ -134,7 +134,7 @@ fn kill_and_check(cluster: &mut Cluster, victim: u64, round: usize) {
         register_over_tcp(cluster, address);
     }
     let pairs: Vec<Pair> = (1..=3).map(|n| pair(cluster, &held, u64::from(n), n)).collect();
-    // One after the other, so that they are in the queue in the order of this list.
+    // Sequentially, so that the queue order matches this list.
     let callers: Vec<Waiting> =
         (0..2).flat_map(|n| (1..=3).map(move |node| (node, n))).map(|(node, n)| waiting(&held, node, n)).collect();
     let all: Vec<String> = callers.iter().map(|caller| caller.number.clone()).collect();
@@ -160,7 +160,7 @@ fn kill_and_check(cluster: &mut Cluster, victim: u64, round: usize) {
     for caller in &callers {
         let ended = caller.call.view().ended.is_some();
         assert!(!ended, "{} was cut off", caller.number);
-        // They heard the greeting before the kill, and must not hear it again.
+        // The greeting played before the kill, and must not be replayed.
         assert!(!caller.call.audio().hears(GREETING_HZ));
         caller.call.audio().forget();
         caller
@@ -209,14 +209,13 @@ fn check_audio(pairs: &[Pair], victim: u64, killed_at: Instant) {
             );
             assert_eq!(counts.lost, 0, "{} lost packets: {counts:?}", pair.number);
             assert_eq!(counts.source_changes, 0, "{}: {counts:?}", pair.number);
-            // The two ends were not reset at exactly the same time, and packets are on their way.
+            // The two legs were not reset at exactly the same time, and some packets are in flight.
             assert!(counts.received + 10 >= sent, "{} of {sent}", counts.received);
         }
     }
 }
 
-/// Checks that the calls of the dead node go on: both ends hear each other, and can hold and
-/// resume.
+/// Checks that the dead node's calls continue: both legs have audio, and can hold and resume.
 fn check_taken_over(pairs: &[Pair], victim: u64) {
     for pair in pairs.iter().filter(|pair| pair.node == victim) {
         let ends = [("caller", &pair.call, 620), ("called", &pair.other, 440)];
@@ -240,7 +239,7 @@ fn check_taken_over(pairs: &[Pair], victim: u64) {
     }
 }
 
-/// Checks that every call of this round and of earlier ones has one record, wherever it ended.
+/// Checks that every call of this and earlier rounds has exactly one CDR, whichever node it ended on.
 fn check_records(api: &Api, pairs: &[Pair], callers: &[Waiting], round: usize) {
     let talked = pairs.iter().map(|pair| (&pair.number, "answered"));
     let waited = callers.iter().map(|caller| (&caller.number, "abandoned"));
@@ -280,10 +279,9 @@ fn check_registrations(cluster: &Cluster, api: &Api, pairs: &[Pair]) {
     println!("  all {} registrations survive and can be called", pairs.len());
 }
 
-/// A phone connects over TCP and registers, like one whose connection was lost.
+/// Connects and registers over TCP, as a phone does after losing its connection.
 fn register_over_tcp(cluster: &Cluster, address: SocketAddr) {
-    // A new connection needs a new port, since the system may block the old pair of ports for
-    // long.
+    // Each connection needs a new port, since the kernel may block the old port pair for a long time.
     static PORT: AtomicU16 = AtomicU16::new(6_200);
     let port = PORT.fetch_add(1, Ordering::Relaxed);
     // The number of contacts for each extension is limited, so these registrations use several
@@ -299,7 +297,7 @@ fn register_over_tcp(cluster: &Cluster, address: SocketAddr) {
     assert_eq!((counts.code, counts.successful), (0, 1), "{address}: {counts:?}");
 }
 
-/// Checks that the node serves again, with the same state as the others.
+/// Waits until the node has caught up and serves an address again.
 fn rejoin(cluster: &Cluster, number: u64) {
     let began = Instant::now();
     eventually(Duration::from_secs(30), "the killed node catches up", || {
@@ -316,7 +314,7 @@ fn rejoin(cluster: &Cluster, number: u64) {
     println!("  node {number} rejoined and caught up in {} ms", began.elapsed().as_millis());
 }
 
-/// Kills so many nodes in turn, the leader first.
+/// Kills `count` nodes in turn, the leader first.
 fn die_in_turn(count: usize) {
     let mut cluster = Cluster::start("basic.toml");
     let leader = cluster.leader();
@@ -346,7 +344,7 @@ fn the_demo_ends_in_time_and_resumes_where_it_was() {
     assert_eq!(phone.register(cluster.service(0), 600), Some(200));
     let began = Instant::now();
     assert_eq!(cluster.stop(), Some(0), "SIGTERM ends the demo with 0");
-    // The interface promises this, and the demo kills its nodes after 8 s.
+    // This limit is documented, and the demo kills its nodes after 8 s.
     assert!(began.elapsed() <= Duration::from_secs(10), "{:?}", began.elapsed());
     for number in 1..=3 {
         let log = cluster.log(number);

@@ -1,8 +1,7 @@
-//! A machine loses its power, and nothing tells the others: they take over its calls at once. A
-//! machine that only pauses keeps them.
+//! A host loses power without notifying its peers, which fail its calls over immediately. A host that only pauses keeps
+//! its calls.
 //!
-//! The nodes are in network namespaces. Without the rights for that, each test says that it saw
-//! nothing.
+//! The nodes run in network namespaces. Without the privileges for that, each test reports that it was skipped.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -15,7 +14,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::talks::Talks;
 
 const DEVICE_PORT: u16 = 6_060;
-/// No machine is given up for a pause of this length.
+/// A pause of this length must not get a node declared down.
 const PAUSE: Duration = Duration::from_millis(200);
 
 fn start() -> Option<Apart> {
@@ -31,7 +30,7 @@ fn talk(servers: &[SocketAddr], calls: usize) -> Talks {
     Talks::begin_over(servers, callers.into(), device, 3_001, calls)
 }
 
-/// The sum of a figure that the nodes have logged with each takeover.
+/// The sum of a field over all failover log events.
 fn taken_over(cluster: &Apart, figure: &str) -> u64 {
     let events = cluster.numbers().flat_map(|number| cluster.log(number));
     let events = events.filter(|event| event["fields"]["message"] == "calls failed over to this node");
@@ -101,7 +100,7 @@ fn node_behind_a_rejecting_firewall_rejoins_without_flapping() {
         talks.end();
         drop(talks);
         talk(&[service(victim)], 3).end();
-        // A second verdict can come from a new leader.
+        // A new leader may declare the node down a second time.
         assert!((1..=2).contains(&(cluster.said(down) - before[0])));
     }
 }
@@ -112,7 +111,7 @@ fn node_that_foresees_a_death_in_vain_leaves_the_calls_alone() {
     let Some(cluster) = start() else { return };
     let owner = cluster.leader();
     let talks = talk(&[service(owner)], 12);
-    // To a node that is cut off, all others seem to be gone.
+    // An isolated node suspects that all its peers have failed.
     let alone = owner % 3 + 1;
     cluster.isolate(alone);
     eventually(DEADLINE, "it gets ready for its share of the talks", || {

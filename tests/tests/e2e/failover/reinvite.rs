@@ -1,8 +1,8 @@
-//! A node dies whose address no other node can have: its calls go on at the addresses of the
-//! others, and a re-INVITE tells every phone.
+//! Re-INVITE failover: the dead node's address cannot move, so its calls continue on the survivors' addresses and every
+//! phone is sent a re-INVITE.
 //!
-//! Three nodes in network namespaces, phones in a fourth. Without the rights for that, each
-//! test says that it saw nothing.
+//! Three nodes run in network namespaces, and the phones in a fourth. Without the privileges for that, each test
+//! reports that it was skipped.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -17,7 +17,7 @@ use strowger_tests::phone::{Call, Phase, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::talks::Talks;
 
-/// The port of the device that takes all calls to extensions 3001 and up.
+/// The port of the device that answers all calls to extensions 3001 and up.
 const DEVICE_PORT: u16 = 6_060;
 
 pub(crate) fn site() -> Site {
@@ -52,7 +52,7 @@ fn one_record(api: &Api, number: &str) {
     assert_eq!(rows[0]["disposition"], "answered", "{rows:#?}");
 }
 
-/// Checks that the phone sends its audio to another address than that of the dead node.
+/// Checks that the phone no longer sends its audio to the dead node.
 fn is_told(call: &Call, dead: SocketAddr) {
     let told = call.view().peer_audio.map(|audio| audio.ip());
     assert!(told.is_some_and(|ip| ip != dead.ip()), "{:?}", call.view());
@@ -193,7 +193,7 @@ fn called_phone_is_heard_after_the_node_of_its_address_died() {
         let end = called.incoming(0, DEADLINE).expect("it was answered there");
         (called, call, end)
     });
-    // As behind a NAT, it answers no question from another address.
+    // Like a phone behind NAT, it ignores requests from another address.
     unreached.set_policy(Policy::Silent);
     cluster.kill(victim);
     eventually(DEADLINE, "the phone is told another address", || (called.changes_seen() == 1).then_some(()));
@@ -211,7 +211,7 @@ fn called_phone_is_heard_after_the_node_of_its_address_died() {
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
-/// Talks through a node.
+/// Establishes concurrent calls through a node.
 fn talk(node: u8, calls: usize) -> Talks {
     let caller = Phone::new(phones(), "1001", &secret("1001"), 440);
     let device = Phone::at((phones(), DEVICE_PORT).into(), "all", "", 620);
@@ -260,9 +260,9 @@ fn a_drained_node_keeps_its_address_and_gives_its_calls_away() {
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
-/// Simultaneous calls when their node dies, unless `STROWGER_CALLS` says otherwise.
+/// Concurrent calls on the killed node; `STROWGER_CALLS` overrides it.
 const CALLS: usize = 100;
-/// The effects of a kill can be heard within this time.
+/// Audio gaps caused by a kill end within this time.
 const WATCH: Duration = Duration::from_secs(5);
 
 #[test]

@@ -1,6 +1,5 @@
-//! A node dies while its calls are in other states than a plain bridge: phones that rang ring
-//! again, waiting callers are served, calls on hold stay on hold, and a digit pressed before
-//! still counts.
+//! Failover of calls in states other than a plain bridge: ringing phones ring again, queued callers are served, held
+//! calls stay on hold, and an earlier DTMF digit still counts.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -137,23 +136,23 @@ fn calls_in_every_state_outlive_their_node() {
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
-/// Simultaneous calls when their node dies, unless `STROWGER_CALLS` says otherwise.
+/// Concurrent calls on the killed node; `STROWGER_CALLS` overrides it.
 const CALLS: usize = 100;
-/// The effects of a kill can be heard within this time.
+/// Audio gaps caused by a kill end within this time.
 const WATCH: Duration = Duration::from_secs(5);
 
-/// Talks through a node.
+/// Establishes concurrent calls through a node.
 fn talk(cluster: &Cluster, node: u64, calls: usize) -> Talks {
     let device = "127.0.0.60:6060".parse().expect("an address");
     let device = Phone::at(device, "all", "", 620);
-    // The demo trusts this address, so one source may send more than a phone would.
+    // The demo trusts this address, so the per-source rate limit does not apply.
     let callers = ["1001", "1002", "1003"];
     let callers = callers.map(|user| Phone::new(local(1), user, &cluster.password(user), 440));
     let server = address_of(cluster, node);
     Talks::begin(server, callers.into(), device, 3_001, calls)
 }
 
-/// Kills `victim` while calls talk through it. Returns how long each end heard nothing, in ms.
+/// Kills `victim` while it carries calls. Returns each leg's longest audio gap, in ms.
 fn gaps_of_a_kill(cluster: &mut Cluster, victim: u64, calls: usize) -> Vec<f64> {
     let talks = talk(cluster, victim, calls);
     std::thread::sleep(Duration::from_secs(1));
@@ -213,8 +212,8 @@ fn callers_of_a_drained_address_reach_its_new_holder() {
     const CALLS: u32 = 360;
     let cluster = Cluster::start("crowd.toml");
     let service = cluster.service(0);
-    // A carrier is not challenged. SIPp takes the new holder's challenge, after one of the old
-    // holder, for a refusal.
+    // Call as a carrier, which is not challenged: SIPp treats a challenge from the new holder, after one from the old
+    // holder, as a rejection.
     let callers = Sipp::new("call", SocketAddr::new(local(61), 6_061))
         .to(service, "4008")
         .rows([String::from("+4930111222;100")])
@@ -232,8 +231,8 @@ fn callers_of_a_drained_address_reach_its_new_holder() {
             assert_eq!(code, 0, "{err}");
         }
     }
-    // A repeated answer to its INVITE makes SIPp give up its BYE, and count the call as failed. So
-    // the answers are counted.
+    // A retransmitted 200 to its INVITE makes SIPp abandon its BYE and count the call as failed, so count the answers
+    // instead.
     let is_answer = |line: &&str| line.contains("1 INVITE") && line.contains("SIP/2.0 200");
     let all = within_time(DEADLINE, || {
         let messages = callers.messages();
@@ -245,19 +244,18 @@ fn callers_of_a_drained_address_reach_its_new_holder() {
     assert!(all.is_some(), "who was not answered: {given_up:#?}");
 }
 
-/// Stops the process of a node for this long under talking calls, two of which are hung up
-/// meanwhile. All others go on, no end hears old audio played late, and each call leaves one
-/// record.
+/// Freezes a node's process for `pause` while it carries calls, two of which are hung up meanwhile. All others
+/// continue, no leg receives a burst of stale audio, and each call leaves one CDR.
 fn stands_still(cluster: &mut Cluster, node: u64, still: Duration) {
     const CALLS: usize = 12;
-    /// How many packets one leg may get in the first 100 ms: fifteen belong to this time or were
-    /// younger than 200 ms when the process went on. A pause of 4 s would have left 200.
+    /// The most packets that a leg may receive in the first 100 ms. Fifteen are due in that time or were less than 200
+    /// ms old when the process resumed; a 4 s pause would leave a backlog of 200.
     const BURST_MAX: u64 = 40;
     let before = cluster.any_api().cdrs().expect("a node answers").len();
     let mut talks = talk(cluster, node, CALLS);
     cluster.signal(node, Signal::SIGSTOP);
-    // No node answers their BYEs until this node goes on, or another one has taken over its calls.
-    // Calls reach the device in any order, so the second one is found by its caller.
+    // Their BYEs go unanswered until this node resumes or its calls fail over. Calls reach the device in any order, so
+    // the second one is found by its caller ID.
     let mut called = talks.ends[CALLS..].iter();
     let of_other = called.find(|end| end.view().peer == "1002");
     let leaving = [&talks.ends[0], of_other.expect("1002 has called")].map(Call::clone);
@@ -314,7 +312,7 @@ fn stands_still(cluster: &mut Cluster, node: u64, still: Duration) {
 fn a_node_that_stands_still_steps_back_in() {
     use_production_leases();
     let mut cluster = Cluster::start("takeover.toml");
-    // Another node that stands still for long is among the tests of splits.
+    // The partition tests cover a long freeze of a follower.
     for (still_ms, leads) in [(300, false), (4_000, true)] {
         let leader = cluster.leader();
         let node = if leads { leader } else { leader % 3 + 1 };

@@ -1,5 +1,5 @@
-//! Phones that do not follow their call to another address at once, or not at all: each row of
-//! the table for `takeover = "reinvite"` in docs/operators/high-availability.md.
+//! Phones that accept the failover re-INVITE late or not at all: each row of the table for `takeover = "reinvite"` in
+//! docs/operators/high-availability.md.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -13,14 +13,15 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 use crate::failover::reinvite::{answers, hears, phone, site};
 
-/// How long a phone takes to answer a re-INVITE: longer than a dead node goes unnoticed, but not until a redial.
+/// How long a slow phone takes to answer a re-INVITE: longer than failure detection, but shorter than the redial
+/// timeout.
 const SLOW: Duration = Duration::from_secs(3);
 
-/// A call with such a phone.
+/// A connected call to such a phone.
 struct Talk {
     number: String,
     phone: Phone,
-    /// Caller and called party.
+    /// The caller's and the callee's leg.
     ends: [Call; 2],
 }
 
@@ -36,8 +37,7 @@ impl Talk {
         one_record(cluster, &self.number);
     }
 
-    /// The caller calls through the node that is to die, and the phone at `number` behaves like this when it
-    /// is told of the move.
+    /// Connects a call through the victim to the phone at `number`, which handles re-INVITEs according to `policy`.
     fn begin(caller: &Phone, [dying, living]: [SocketAddr; 2], number: &str, changes: Changes) -> Self {
         let called = phone(living, number, 620);
         answers(&called);
@@ -51,7 +51,7 @@ impl Talk {
     }
 }
 
-/// Checks that the call leaves one record.
+/// Checks that the call to `number` has exactly one CDR, with disposition `answered`.
 pub(crate) fn one_record(cluster: &Apart, number: &str) {
     let own = |row: &Value| row["to"] == number;
     let rows = eventually(DEADLINE, &format!("{number} has its record"), || {

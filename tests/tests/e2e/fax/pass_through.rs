@@ -1,5 +1,5 @@
-//! Fax between two phones: as T.38 that both have or neither, also after the death of their node, and as
-//! sound in G.711 that nothing converts.
+//! Fax pass-through between two phones: T.38 on both legs or neither, including across a failover, and G.711 without
+//! transcoding.
 
 use std::time::Duration;
 
@@ -11,12 +11,12 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use crate::failover::reinvite::{answers, hears};
 use crate::media::g722::{hears_in, shows};
 
-/// Datagrams of each side.
+/// Datagrams that each side sends per round.
 const DATAGRAMS: u8 = 50;
-/// A far end that is silent for so long would be missed in a talk.
+/// Silence this long would raise the no-audio alarm in a voice call.
 const MISSED: Duration = Duration::from_secs(4);
 
-/// The datagrams of one side in one round. Their lengths go up to that of a whole packet.
+/// One side's datagrams for one round, with lengths up to a full packet.
 fn pages(side: u8, round: u8) -> Vec<Vec<u8>> {
     let datagram = |number: u8| {
         let length = usize::from(number) * 28;
@@ -27,14 +27,14 @@ fn pages(side: u8, round: u8) -> Vec<Vec<u8>> {
     (0..DATAGRAMS).map(datagram).collect()
 }
 
-/// The datagrams of a side in a round, as far as they have come to the other end.
+/// The datagrams of `side` and `round` that this leg has received so far.
 fn came(end: &Call, side: u8, round: u8) -> Vec<Vec<u8>> {
     let mut all = end.audio().fax();
     all.retain(|one| one.get(2..4) == Some(&[side, round][..]));
     all
 }
 
-/// Both ends send their datagrams, and get those of the other, byte for byte.
+/// Both legs send their datagrams, and must receive the other's byte for byte.
 fn passes(ends: [&Call; 2], round: u8) {
     let [first, second] = ends;
     first.audio().send_fax(pages(1, round));
@@ -47,7 +47,7 @@ fn passes(ends: [&Call; 2], round: u8) {
     }
 }
 
-/// The parties of the only call who are missed, and the alarms about that.
+/// The parties of the only call that are flagged as sending no audio, and the number of no-audio alarms.
 fn missed(cluster: &Cluster) -> Option<(Value, usize)> {
     let api = cluster.any_api();
     let calls = api.list("/v1/calls")?;

@@ -16,7 +16,7 @@ use self::gateway::Gateway;
 use self::gateway::Media::{Audio, T38};
 use crate::voicemail::mailboxes::mail_server;
 
-/// A cluster with a trunk to each of 127.0.0.51 to 59, which is dialled with that prefix.
+/// A cluster with a trunk to each of 127.0.0.51 to 59, routed by the last octet as dial prefix.
 fn start(nodes: u8, library: &str) -> (Cluster, Receiver<Vec<String>>) {
     let mut mail = None;
     let cluster = Cluster::sized_in(nodes, "fax.toml", |directory| {

@@ -57,7 +57,7 @@ name = "ada"
 fields = ["intent", "summary"]
 parameters = {language = "zh"}
 "#;
-/// A test reads, and answers pings, only now and then.
+/// The tests read and answer pings only intermittently.
 const LONG_TIMEOUTS: &str = "timeout_s = 60\nfirst_audio_s = 0\n";
 const TLS: &str = "ca_file = 'bot.pem'\n[[credential]]\nname = 'ada'\napplies_to = ['bot:ada']\n\
     header = 'X-API-Key'\nsecret_file = 'bot.secret'\n";
@@ -88,7 +88,7 @@ impl Scene {
         Self { cluster, server, caller: Phone::new([127, 0, 0, 82].into(), "5550001", "", CALLER_HZ), agent }
     }
 
-    /// Applies [`SITE`] with more keys of the bot, and further sections.
+    /// Applies [`SITE`], followed by extra bot settings and further sections.
     fn configure(&self, rest: &str) {
         let rest = rest.replace("SERVER", &self.server.local_addr().expect("bound").to_string());
         let applied = apply(&self.cluster, &format!("{SITE}{rest}"));
@@ -113,7 +113,7 @@ impl Scene {
         });
     }
 
-    /// Checks that the only call has fallen back, and why, and ends it.
+    /// Asserts that the only call went to the fallback queue for `reason`, and hangs it up.
     fn falls_back(&self, call: &Call, reason: &str) {
         let calls = || self.cluster.any_api().list("/v1/calls");
         let row = eventually(DEADLINE, reason, || calls()?.into_iter().find(|row| row["queue"] == "fallback"));

@@ -1,5 +1,5 @@
-//! Callers hear what PostgreSQL and MariaDB know. The small program beside the daemon asks them, and its files and the
-//! site are those of `docs/integrators/{lookups,sql-connector}.md`, with other addresses.
+//! IVR data dips into PostgreSQL and MariaDB through the SQL connector. Its config and the site config come from
+//! `docs/integrators/{lookups,sql-connector}.md`, with the addresses replaced.
 
 use std::net::IpAddr;
 use std::path::Path;
@@ -12,19 +12,19 @@ use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually, within_time};
 use strowger_tests::{manual, programs, tone};
 
-/// The exchange asks a host that was down after 5, 15 and 35 seconds again, and then every minute.
+/// A host that was down is retried after 5, 15 and 35 seconds, and then every minute.
 const ASKED_AGAIN: Duration = Duration::from_secs(120);
 
-/// The question for a number, and the music of the two queues to which the flows lead.
+/// The tones of the prompt for a number, and of the music in the two queues that the flows route to.
 const QUESTION_HZ: u32 = 900;
 const PARCELS_HZ: u32 = 1_200;
 const ORDERS_HZ: u32 = 1_500;
 
 const SECRET: &str = "geheim";
-/// The heading of the page under which the program and its file are described.
+/// The manual section that describes the connector and its config.
 const PROGRAM: &str = "Lookups";
 
-/// The databases `shop` and `crm` of the page.
+/// The manual's `shop` and `crm` databases.
 const IN_POSTGRES: &str = r"CREATE ROLE reader LOGIN;
 CREATE DATABASE shop;
 CREATE DATABASE crm;
@@ -48,7 +48,7 @@ CREATE USER IF NOT EXISTS reader IDENTIFIED BY 'geheim';
 GRANT SELECT ON crm.* TO reader;
 ";
 
-/// The numbers that lead to the flows, the queues behind them, and a flow for MariaDB.
+/// The numbers that route to the flows, their queues, and a flow for MariaDB.
 const REST_OF_SITE: &str = r#"
 [[number]]
 number = "4000"
@@ -84,7 +84,7 @@ steps = [
 ]
 "#;
 
-/// Adds to the site what the page says, with the program on the nodes' own machine.
+/// Appends the manual's examples to the site config, with the connector on localhost.
 fn write_site(folder: &Path, page: &str) {
     for (file, hz) in [("order.wav", QUESTION_HZ), ("parcels.wav", PARCELS_HZ), ("orders.wav", ORDERS_HZ)] {
         tone::write_wav(&folder.join(file), hz, 1);
@@ -107,14 +107,14 @@ fn write_site(folder: &Path, page: &str) {
     write("basic.toml", &format!("{site}\n{flow}\n{copy}{REST_OF_SITE}"));
 }
 
-/// The program beside the daemon, until it is dropped.
+/// The SQL connector process; killed on drop.
 struct Program {
     folder: String,
     running: Option<Child>,
 }
 
 impl Program {
-    /// Writes its files as the page has them.
+    /// Writes the connector's files as shown in the manual.
     fn new(databases: &Databases, page: &str) -> Self {
         let folder = databases.path("").display().to_string();
         let own = manual::blocks(page, PROGRAM, "ini").swap_remove(0);
@@ -139,7 +139,7 @@ impl Program {
     }
 
     fn command(&self, words: &str) -> Command {
-        // Debian's Python has the packages for the databases.
+        // Debian's Python has the database drivers.
         let mut command = Command::new("/usr/bin/python3");
         command.arg(programs::repository().join("packaging/dist/sql/strowger-sql"));
         let words = words.replace("/etc/strowger/", &self.folder);
@@ -147,7 +147,7 @@ impl Program {
         command
     }
 
-    /// Waits until the program prints this. A database may still be starting.
+    /// Reruns the command until it prints `expected`, since a database may still be starting.
     fn prints(&self, words: &str, wanted: &str) {
         let run = || programs::run(&mut self.command(words));
         let said = within_time(DEADLINE, || Some(run().1).filter(|out| out.contains(wanted)));
@@ -165,15 +165,15 @@ impl Program {
 impl Drop for Program {
     fn drop(&mut self) {
         if let Some(mut child) = self.running.take() {
-            // It may have ended by itself.
+            // It may already have exited.
             let _ = child.kill();
             let _ = child.wait();
         }
     }
 }
 
-/// Somebody calls a number, types another one, and comes to the queue with this music. With `speaks` there are words
-/// before that.
+/// Calls `number`, enters `digits`, and expects the queue with this music; with `expects_speech`, a TTS announcement
+/// first.
 fn calls((cluster, caller): (&Cluster, &Phone), (number, typed): (&str, &str), speaks: bool, music_hz: u32) {
     let call = caller.call(cluster.service(0), number);
     assert!(call.answered(DEADLINE), "{:?}", call.view());
@@ -199,7 +199,7 @@ fn calls((cluster, caller): (&Cluster, &Phone), (number, typed): (&str, &str), s
     call.hang_up();
 }
 
-/// True if operators see that the look-up for orders has no answers.
+/// Whether the lookup failure alarm is raised.
 fn is_told(cluster: &Cluster) -> Option<bool> {
     let alarms = cluster.api(1).list("/v1/alarms")?;
     Some(alarms.iter().any(|alarm| alarm["code"] == "SW0660"))
@@ -208,7 +208,7 @@ fn is_told(cluster: &Cluster) -> Option<bool> {
 #[test]
 #[ignore = "make test-long PART=interop"]
 fn callers_hear_what_databases_know_and_go_on_without() {
-    // Before the test has a network of its own, which leads nowhere.
+    // Install before the test enters its own network namespace, which has no external route.
     let Some(programs) = databases::install() else {
         return;
     };
@@ -218,7 +218,7 @@ fn callers_hear_what_databases_know_and_go_on_without() {
     databases.start();
     databases.fill(IN_POSTGRES);
 
-    // The commands of the page.
+    // Run the commands from the manual.
     let mut program = Program::new(&databases, &page);
     let typed = manual::blocks(&page, PROGRAM, "sh").swap_remove(0);
     let tried = typed.lines().find_map(|line| Some(line.split_once("/strowger-sql ")?.1));
@@ -251,7 +251,7 @@ fn callers_hear_what_databases_know_and_go_on_without() {
     });
 
     databases.stop();
-    // Nobody has asked about these yet, so no answer is kept.
+    // These keys have not been looked up yet, so no result is cached.
     calls(both, ("4000", "471102#"), false, MUSIC_HZ);
     calls(both, ("4001", "4712#"), false, MUSIC_HZ);
     eventually(DEADLINE, "operators are told", || {

@@ -1,5 +1,5 @@
-//! A caller types a number, and the node that asks for it is killed halfway. The next one asks again, and the
-//! caller types the rest.
+//! The node collecting a caller's digits is killed halfway. The new owner replays the prompt, and the caller enters the
+//! remaining digits.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -10,13 +10,12 @@ use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::tone;
 
-/// The question for an order, and the menu behind it.
+/// The tones of the order number prompt and of the menu that follows it.
 const ORDER_HZ: u32 = 900;
 const MENU_HZ: u32 = 1_200;
-/// How long each of them lasts, s.
 const LASTS_S: u32 = 1;
 
-/// Callers have half a minute for each answer, so that nothing is played twice by itself.
+/// The input timeout is 30 s, so that no prompt is repeated on timeout.
 const SITE: &str = r#"
 [[number]]
 number = "4000"
@@ -67,7 +66,7 @@ fn caller_in_a_menu_is_asked_again_when_the_node_dies() {
     let call = caller.call(dying, "4000");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     hears(&call, ORDER_HZ);
-    // Half of the number, and time for its commit. The first key has ended the question.
+    // Enter half of the number, and wait for it to commit. The first digit interrupts the prompt.
     call.audio().dial("12");
     std::thread::sleep(Duration::from_millis(1_200));
     call.audio().forget();

@@ -1,5 +1,5 @@
-//! A node is killed while callers are at every kind of step at once: each hears the same question again, and
-//! nothing that a caller has typed or said is lost.
+//! A node is killed with a caller at every kind of IVR step: each prompt is replayed, and no entered digits or recorded
+//! speech are lost.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{IpAddr, SocketAddr, TcpListener};
@@ -11,7 +11,7 @@ use strowger_tests::phone::{Call, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::tone;
 
-/// The others need a second to notice and go on. The rest is for the machine of the test.
+/// Detection and failover take a second. The rest is margin for the test machine.
 const OUTAGE_MAX: Duration = Duration::from_secs(2);
 
 const MENU_HZ: u32 = 700;
@@ -20,7 +20,7 @@ const ASK_HZ: u32 = 1_000;
 const AGAIN_HZ: u32 = 1_200;
 const DONE_HZ: u32 = 1_400;
 const SURVEY_HZ: u32 = 1_600;
-/// The sounds of the site, with their lengths in s. Long ones are heard when the node dies.
+/// The site's audio files, with their tones and lengths in seconds. The long ones are still playing when the node dies.
 const SOUNDS: &[(&str, u32, u32)] = &[
     ("menu", MENU_HZ, 60),
     ("news", NEWS_HZ, 60),
@@ -100,7 +100,7 @@ steps = [
 ]
 "#;
 
-/// A host that leaves the first question without an answer. It tells of each.
+/// A mock lookup server that leaves the first request unanswered. The receiver reports every request.
 fn host() -> (SocketAddr, Receiver<()>) {
     let listener = TcpListener::bind("127.0.0.86:0").expect("a port");
     let address = listener.local_addr().expect("bound");
@@ -114,7 +114,7 @@ fn host() -> (SocketAddr, Receiver<()>) {
                 hanging = Some(stream);
             } else {
                 let head = "HTTP/1.1 200 OK\r\nContent-Length: 16\r\nConnection: close\r\n\r\n";
-                // The test may be over.
+                // The test may already have ended.
                 let _ = write!(stream, "{head}{{\"state\":\"sent\"}}");
             }
             let _ = sender.send(());
@@ -128,12 +128,12 @@ struct Caller {
     step: &'static str,
     _phone: Phone,
     call: Call,
-    /// The tone that is heard again; any sound if there is none.
+    /// The tone expected after the failover; `None` accepts any audio.
     hears: Option<u32>,
 }
 
 impl Caller {
-    /// The extension 10XX calls a number.
+    /// Calls `number` from extension 10XX, where XX is `index`.
     fn new(
         cluster: &Cluster,
         server: SocketAddr,
@@ -154,7 +154,7 @@ impl Caller {
         self.hears.map_or_else(
             || {
                 let heard = audio.heard(Duration::from_millis(200));
-                // The first of it may be from the dead node.
+                // The earlier samples may be from the dead node.
                 let latest = heard.get(800..1_600).unwrap_or_default();
                 latest.iter().any(|sample| sample.unsigned_abs() > 2_000)
             },
@@ -162,7 +162,6 @@ impl Caller {
         )
     }
 
-    /// Waits until the caller hears a tone.
     fn hears(&self, hz: u32) {
         let heard = self.call.wait(DEADLINE, |_| self.call.audio().hears(hz));
         let (step, counts) = (self.step, self.call.audio().counts());
@@ -170,7 +169,7 @@ impl Caller {
     }
 }
 
-/// An exchange with all these steps, and the host that one of them asks.
+/// Starts a cluster with all these steps, and the lookup server that one of them queries.
 fn exchange() -> (Cluster, Receiver<()>) {
     let mut asked = None;
     let cluster = Cluster::start_with("basic.toml", |folder| {
@@ -195,7 +194,7 @@ fn messages(cluster: &Cluster, of: &str) -> usize {
     cluster.command_list(&["mailbox", "show", of]).len()
 }
 
-/// Somebody leaves a message for extension 1004.
+/// Leaves a voicemail for extension 1004.
 fn leave_message(cluster: &Cluster, server: SocketAddr) {
     let caller = Caller::new(cluster, server, (6, "4007"), ("a message", None));
     caller.call.audio().dial("#");
@@ -215,7 +214,7 @@ fn agent(cluster: &Cluster, server: SocketAddr) -> Phone {
     agent
 }
 
-/// Waits until each of these callers hears again what was heard when the node died.
+/// Waits until every caller's interrupted prompt is replayed.
 fn are_asked_again(mut silent: Vec<&Caller>, killed_at: Instant) {
     silent.iter().for_each(|one| one.call.audio().forget());
     while !silent.is_empty() && killed_at.elapsed() < OUTAGE_MAX {
@@ -257,11 +256,11 @@ fn callers_at_every_kind_of_step_are_asked_again() {
     let message = caller((12, "4006"), ("leaving a message", None));
     message.call.audio().dial("#");
     let owner = caller((4, "*97"), ("mailbox", None));
-    // Two callers speak for a while, and the owner hears the message.
+    // Let two callers record for a while, and the mailbox owner start playing the message.
     std::thread::sleep(Duration::from_secs(4));
     let looked = caller((13, "4003"), ("look-up", Some(DONE_HZ)));
     asked.recv_timeout(DEADLINE).expect("the host is asked");
-    // Half of the number, and time for its commit.
+    // Enter half of the number, and wait for it to commit.
     typed.call.audio().dial("12");
     std::thread::sleep(Duration::from_millis(1_200));
 

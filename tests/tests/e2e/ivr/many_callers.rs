@@ -1,5 +1,5 @@
-//! Two hundred callers are in the menus of the demonstration at once. Each presses keys for a minute and hears every prompt
-//! without a gap.
+//! Two hundred concurrent callers in the demo's IVR. Each sends DTMF for a minute, and every prompt must play without a
+//! gap.
 
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
@@ -11,24 +11,24 @@ use strowger_tests::phone::{Call, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::stream::{JITTER_BUFFER, Stream};
 
-/// Callers at once. An extension may have 100 live calls, so they share three.
+/// An extension is limited to 100 concurrent calls, so the callers share three.
 const CALLERS: usize = 200;
-/// Pause between two new calls: a tenth of the rate that one source may use.
+/// The delay between new calls: a tenth of the per-source rate limit.
 const PAUSE: Duration = Duration::from_millis(20);
-/// The keys of each caller, with the seconds since the answer: English, then three times an order with the number of
-/// its customer. A prompt lasts some seconds, and most of these keys cut it short.
+/// Each caller's DTMF input, by seconds since answer: English, then three order enquiries with the customer number. A
+/// prompt lasts several seconds, so most of these digits interrupt one.
 const KEYS: [(u64, &str); 7] = [(4, "1"), (9, "1"), (14, "1234"), (25, "1"), (30, "1234"), (41, "1"), (46, "1234")];
-/// Then the caller hangs up.
+/// The caller hangs up after this many seconds.
 const LASTS: u64 = 58;
-/// The prompts that each caller hears by then: the two menus, and for each order a question, two answers and a menu.
+/// Prompts per call: the two menus, and for each order an input prompt, two replies and a menu.
 const PROMPTS: u64 = 2 + 3 * 4;
-/// The packets that a caller hears at least: more than two thirds of the time somebody speaks.
+/// The minimum packets per caller: a prompt plays for more than two thirds of the call.
 const PACKETS_MIN: u64 = LASTS * 50 * 2 / 3;
-/// One packet of so many may come too late for a phone, and one prompt of a hundred may stand still for a moment: the
-/// phones share the processors with the exchange.
+/// One packet in this many may arrive late, and one prompt in a hundred may stall briefly, because the phones share the
+/// CPUs with the nodes.
 const LATE_MAX: u64 = 1_000;
 
-/// Calls the menu from all phones. Returns when everybody hears something.
+/// Calls the IVR from all phones, and waits until every call is answered.
 fn call_all(cluster: &Cluster, phones: &[Phone]) -> Vec<Call> {
     let calls = (0..CALLERS).map(|number| {
         std::thread::sleep(PAUSE);
@@ -42,7 +42,7 @@ fn call_all(cluster: &Cluster, phones: &[Phone]) -> Vec<Call> {
     calls
 }
 
-/// Presses the keys of all callers in time, until each has heard enough.
+/// Sends every caller's digits on schedule, and returns after `CALL_SECS`.
 fn press_keys(calls: &[Call]) {
     let mut keys: Vec<(Instant, usize, &str)> = Vec::new();
     for (number, call) in calls.iter().enumerate() {
@@ -58,13 +58,13 @@ fn press_keys(calls: &[Call]) {
     }
 }
 
-/// Prints what all callers have heard, and checks it.
+/// Prints and checks the RTP statistics of all callers.
 fn judge(streams: &[Stream]) {
     let sum = |count: fn(&Stream) -> u64| streams.iter().map(count).sum::<u64>();
     let (packets, late) = (sum(|stream| stream.packets), sum(|stream| stream.late));
     let heard = streams.iter().map(|stream| stream.packets as f64 / 50.0);
     let heard: Vec<f64> = heard.collect();
-    // A prompt that stands still goes on as another part.
+    // A stalled prompt resumes as a new talkspurt.
     let interrupted = sum(|stream| stream.parts.saturating_sub(PROMPTS));
     println!(
         "{CALLERS} callers heard {:.0} to {:.0} s each, and {interrupted} prompts stood still; of {packets} \
@@ -78,7 +78,7 @@ fn judge(streams: &[Stream]) {
     for stream in streams {
         assert_eq!((stream.missing, stream.misplaced), (0, 0), "{stream:?}");
         assert!(stream.packets >= PACKETS_MIN, "{stream:?}");
-        // Between words there is silence.
+        // Allow for the silence between words.
         assert!(stream.loud * 5 > stream.packets * 2, "{stream:?}");
     }
     assert!(late * LATE_MAX <= packets, "{late} of {packets}");
@@ -86,7 +86,7 @@ fn judge(streams: &[Stream]) {
     assert!(interrupted * 100 <= prompts, "{interrupted} of {prompts}");
 }
 
-/// The menus and flows of a call that took keys, with these, by its record.
+/// The digits entered in a call, each with its menu or flow, from the CDR.
 fn answers(record: &Value) -> Vec<(String, String)> {
     let parts = record["segments"].as_array().into_iter().flatten();
     let menus = parts.filter(|part| part["kind"] == "menu");
@@ -107,7 +107,7 @@ fn two_hundred_callers_in_menus_hear_no_gap() {
         let customer = cluster.any_api().get("/v1/customers/1234").ok()?;
         (customer.status == 200).then_some(())
     });
-    // The demonstration trusts this address, so one source may send more than a phone would.
+    // The demo trusts this address, so the per-source rate limit does not apply.
     let trusted = IpAddr::from([127, 0, 0, 1]);
     let phone = |user: &str| Phone::new(trusted, user, &cluster.password(user), 440);
     let phones = ["1001", "1002", "1003"].map(phone);

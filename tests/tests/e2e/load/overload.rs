@@ -1,4 +1,4 @@
-//! Ten times as many calls as the exchange can serve, on two cores: three nodes share one, and the phones have the
+//! Ten times the call rate that the cluster can serve, on two cores: the three nodes share one, and the phones use the
 //! other.
 
 use std::net::SocketAddr;
@@ -12,25 +12,25 @@ use strowger_tests::phone::Phone;
 use strowger_tests::sipp::{Response, Running, Sipp};
 use strowger_tests::talks::Talks;
 
-/// Extensions of which the first half calls the second.
+/// The first half of the extensions calls the second half.
 const EXTENSIONS: usize = 1_000;
-/// The exchange is never idle with so many calls under way at a time, and refuses none.
+/// Enough concurrent calls to keep the cluster busy without any being rejected.
 const TOGETHER: u32 = 50;
-/// Calls from which the peak is measured. They take about as long as the overload: in the first seconds of a node
-/// the store has nothing to flush, and the rate is one that cannot be kept up.
+/// Calls used to measure the peak rate. They take about as long as the overload, because in a node's first seconds the
+/// store has nothing to flush and the rate is not sustainable.
 const CALLS: u32 = 12_000;
-/// More than any node carries out in a second.
+/// More calls per second than any node can handle.
 const RATE_MAX: u32 = 10_000;
 /// How long ten times the peak is offered.
 const LOAD: Duration = Duration::from_secs(20);
-/// As much of the peak is served meanwhile.
+/// The minimum goodput during the overload, as a fraction of the peak.
 const GOODPUT_MIN: f64 = 0.8;
-/// After this time everybody is served again.
+/// All calls must be served again this long after the overload.
 const BACK: Duration = Duration::from_secs(5);
-/// A caller who hears nothing for longer has given up.
+/// A call answered later than this does not count as goodput, since the caller would have given up.
 const ANSWERED_MS: f64 = 4_000.0;
 const TALKS: usize = 10;
-/// Those who talk hear no longer gap, ms. Their phones share a core with all others.
+/// The longest tolerated audio gap on connected calls. Their phones share a core with all the others.
 const GAP_MAX_MS: f64 = 500.0;
 
 fn address(text: &str) -> SocketAddr {
@@ -41,7 +41,7 @@ fn extension(n: usize) -> String {
     (20_000 + n).to_string()
 }
 
-/// A row for SIPp: an extension and its digest.
+/// A SIPp injection row: an extension and its digest credentials.
 fn login(extension: &str) -> String {
     format!("{extension};[authentication username={extension} password=p{extension}]")
 }
@@ -57,16 +57,16 @@ fn write_users(folder: &Path) {
     std::fs::write(file, site).expect("a temporary folder");
 }
 
-/// Callers at one service address, each of whom calls another phone and hangs up when it answers.
+/// Callers that each call another phone through one service address, and hang up when it answers.
 fn callers(server: SocketAddr, port: u16) -> Sipp {
     let half = EXTENSIONS / 2;
     let rows = (0..half).map(|n| format!("{};{}", login(&extension(n)), extension(n + half)));
-    // The demonstration trusts this address, so that it may send as much as many hosts.
+    // The demo trusts this address, so the per-source rate limit does not apply.
     let local = SocketAddr::new(address("127.0.0.1:1").ip(), port);
     Sipp::new("overload", local).to(server, "0").rows(rows).response_times().timeout(Duration::from_secs(180))
 }
 
-/// The other half of the extensions, registered, as one phone that answers everything.
+/// Registers the second half of the extensions to one SIPp that answers every call.
 fn called(server: SocketAddr) -> Running {
     let (phone, half) = (address("127.0.0.1:6090"), EXTENSIONS / 2);
     let rows = (half..EXTENSIONS).map(|n| login(&extension(n)));
@@ -77,7 +77,7 @@ fn called(server: SocketAddr) -> Running {
     Sipp::new("stay", phone).calls(1_000_000, 10).together(100_000).timeout(Duration::from_secs(600)).start()
 }
 
-/// Calls that were answered in good time, for each second.
+/// Calls per second that were answered in time.
 fn goodput(responses: &[Response], within: Duration) -> f64 {
     let last_ms = within.as_secs_f64() * 1_000.0;
     let good = responses.iter().filter(|one| one.at_ms <= last_ms && one.took_ms <= ANSWERED_MS);
@@ -89,7 +89,7 @@ fn took_ms(responses: &[Response]) -> Vec<f64> {
     responses.iter().map(|one| one.took_ms).collect()
 }
 
-/// The most calls that the exchange serves in a second.
+/// Measures the cluster's peak calls per second.
 fn peak(server: SocketAddr) -> f64 {
     let began = Instant::now();
     let running = callers(server, 6_091).calls(CALLS, RATE_MAX).together(TOGETHER).start();
@@ -100,7 +100,7 @@ fn peak(server: SocketAddr) -> f64 {
     f64::from(CALLS) / took.as_secs_f64()
 }
 
-/// Somebody holds and resumes, and a phone registers again: how long each took, ms.
+/// Times a hold, a resume and a re-registration, in ms.
 fn go_on(talks: &Talks, phone: &Phone, server: SocketAddr) -> [f64; 3] {
     let (caller, called) = talks.other_call();
     let timed = |what: &str, act: &dyn Fn() -> Option<u16>| {
@@ -113,7 +113,7 @@ fn go_on(talks: &Talks, phone: &Phone, server: SocketAddr) -> [f64; 3] {
         timed("resume", &|| caller.resume()),
         timed("register", &|| phone.register(server, 600)),
     ];
-    // To hear nothing while somebody is held is no gap.
+    // Silence during the hold does not count as a gap.
     for end in [caller, called] {
         end.audio().reset();
     }

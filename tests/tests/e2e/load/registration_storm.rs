@@ -1,4 +1,4 @@
-//! The phones of a large company come back at once after a power cut, while others talk.
+//! A large company's phones all re-register at once after a power cut, while other calls are in progress.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -10,10 +10,10 @@ use strowger_tests::storm::Storm;
 use strowger_tests::talks::Talks;
 
 const PHONES: usize = 10_000;
-/// Every phone can be called again after this time.
+/// Every phone must be registered again within this time.
 const BACK_MAX_S: f64 = 30.0;
 const CALLS: usize = 20;
-/// Those who talk hear no longer gap, ms. Phones and exchange share the cores of this machine.
+/// The longest tolerated audio gap on connected calls. The phones and the nodes share this machine's cores.
 const GAP_MAX_MS: f64 = 500.0;
 
 fn logins() -> Vec<Login> {
@@ -48,7 +48,7 @@ fn ten_thousand_phones_are_back_in_half_a_minute() {
     for (over, authority) in [("UDP", None), ("TLS", Some(authority.as_path()))] {
         let before = Storm::begin(cluster.sip(), &logins, authority);
         println!("{PHONES} phones are registered over {over}");
-        // The power is gone, and back: nobody has said goodbye.
+        // A power cut: the phones disappear without unregistering.
         drop(before);
         talks.ends.iter().for_each(|end| end.audio().reset());
         let back = Storm::begin(cluster.sip(), &logins, authority);

@@ -1,8 +1,8 @@
-//! The exchange at its full size, for a long time. Each run has ten parts, and prints after each what the nodes
-//! use and how long people wait.
+//! Long runs at full scale. Each run has ten phases, and prints the nodes' resource usage and the response times after
+//! each.
 //!
-//! A run fails if something is lost or left behind. It does not judge times: these depend on the machine, which the
-//! phones share with the nodes. All sizes can be set in the environment.
+//! A run fails if anything is lost or leaked. It does not check latencies, which depend on the machine that the phones
+//! share with the nodes. All sizes can be set in the environment.
 
 mod crowd;
 mod nodes;
@@ -22,21 +22,22 @@ use self::crowd::Crowd;
 use self::nodes::Nodes;
 
 const PARTS: u32 = 10;
-/// The fixed device that answers new calls, and those of all agents.
+/// The static device that answers new calls and all agents' calls.
 const DEVICE: &str = "127.0.0.60:5160";
-/// Extensions in one file of the site.
+/// Extensions per CSV file of the site.
 const FILE_ROWS: u32 = 10_000;
-/// Of a thousand packets of sound, no more than this may be lost.
+/// The maximum RTP packet loss.
 const LOST_PER_MILLE: u64 = 1;
-/// The share of their time in which the agents talk.
+/// The fraction of their time that agents spend on calls.
 const OCCUPANCY: f64 = 0.9;
-/// If the machine is too slow for the rate, so many callers wait, and the others come later.
+/// If the machine cannot sustain the rate, at most this many callers queue, and the rest are delayed.
 const WAITING_MAX: u32 = 150;
-/// Calls a second before and after the hurried day. In a shift of eight hours, 500 agents get three or four.
+/// Calls per second before and after the compressed day. In an eight-hour shift, 500 agents get three or four per
+/// second.
 const CALM_RATE: u32 = 15;
-/// After this time the transactions of a rush are gone: 64 · T1.
+/// The time for a burst's SIP transactions to expire: 64 · T1.
 const RUSH_ENDS: Duration = Duration::from_secs(32);
-/// SIPp is ended by the test, and not after a time or a number of calls.
+/// The test stops SIPp, so its call and time limits are set out of reach.
 const ENDLESS: u32 = 1_000_000_000;
 const WEEK: Duration = Duration::from_secs(7 * 86_400);
 
@@ -99,11 +100,11 @@ fn a_thousand_talks_and_fifty_new_calls_a_second() {
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
-/// An ordinary day: each of 500 agents answers 200 callers of a queue. Its calls follow each other without a break,
-/// and are as much shorter as they are more frequent. Phones register again as often as they do on any day.
+/// A typical day, compressed in time: each of 500 agents answers 200 queue calls. The calls are back to back, and
+/// shortened by the same factor as their rate is raised. Phones re-register at their normal interval.
 ///
-/// The waits during such a rush show mostly how full the machine is. So a hundredth as many callers come at a calm pace
-/// before it and after it: their waits show whether the day has left the exchange slower.
+/// Latencies during such a burst mostly reflect the machine's load. So a hundredth as many calls are placed at a low
+/// rate before and after it; their latencies show whether the day has slowed the cluster down.
 #[test]
 #[ignore = "make test-long PART=size; AGENTS, CALLS, RATE, PHONES and REFRESH_S set the size"]
 fn a_day_of_500_agents_beside_50_000_phones() {
@@ -184,7 +185,7 @@ fn asked<T: std::str::FromStr>(name: &str, usual: T) -> T {
     number.unwrap_or_else(|| panic!("{name}={text}: that is no such number"))
 }
 
-/// Starts three nodes whose site has so many extensions, and this text.
+/// Starts three nodes with this many extensions, and `text` appended to the site config.
 fn start(extensions: u32, text: &str) -> Cluster {
     Cluster::start_with("figures.toml", |folder: &Path| {
         let write = |name: &str, text: String| {
@@ -195,7 +196,7 @@ fn start(extensions: u32, text: &str) -> Cluster {
         for first in (0..extensions).step_by(FILE_ROWS as usize) {
             let logins = (first..extensions.min(first + FILE_ROWS)).map(login);
             let rows = logins.map(|one| format!("{},{}\n", one.name, one.password));
-            // The site names the first file already.
+            // The site config already references the first file.
             let mut name = "users.csv".to_owned();
             if first > 0 {
                 name = format!("users-{first}.csv");
@@ -208,7 +209,7 @@ fn start(extensions: u32, text: &str) -> Cluster {
     })
 }
 
-/// The part of the site with a queue and its agents.
+/// The site config for a queue and its agents.
 fn centre(agents: u32) -> String {
     format!(
         "[[number]]\nnumber = \"4008\"\ntarget = \"queue:main\"\npublic = true\n\n\
@@ -228,7 +229,7 @@ fn servers(cluster: &Cluster) -> Vec<SocketAddr> {
     (1..=3).map(of_node).collect()
 }
 
-/// The third of `count` things that goes to a node, counted from 0.
+/// A node's third of `count` items; nodes are numbered from 0.
 fn share(count: u32, node: u32) -> Range<u32> {
     count * node / 3..count * (node + 1) / 3
 }
@@ -238,13 +239,13 @@ fn login(n: u32) -> Login {
     Login::new(&extension.to_string(), &format!("p{extension}"))
 }
 
-/// A row for SIPp: an extension and its digest.
+/// A SIPp injection row: an extension and its digest credentials.
 fn row(n: u32) -> String {
     let Login { name, password } = login(n);
     format!("{name};{}", authentication(&name, &password))
 }
 
-/// Phones that send to one server. The demonstration trusts their address.
+/// Phones that send to one server. The demo trusts their address.
 fn sipp(scenario: &str, port: u32, server: SocketAddr, number: &str) -> Sipp {
     let local = SocketAddr::from((Ipv4Addr::LOCALHOST, port as u16));
     let sipp = Sipp::new(scenario, local).to(server, number);

@@ -1,5 +1,5 @@
-//! Phones with G.722: two of them talk in it, also after the death of their node. Sound is
-//! transcoded only for a phone that has nothing but G.711, or lacks it.
+//! G.722 is used end to end when both phones support it, including after a failover. Audio is transcoded only between a
+//! G.711-only phone and a G.722 leg.
 
 use serde_json::Value;
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
@@ -8,10 +8,10 @@ use strowger_tests::poll::{DEADLINE, eventually, within_time};
 
 use crate::failover::reinvite::{answers, hears};
 
-/// Packets that are looked at.
+/// The number of packets inspected.
 const PACKETS: u64 = 10;
 
-/// Checks that a phone hears this tone, and that all packets have G.722 or none has it.
+/// Asserts that the phone receives this tone, and that either all or none of the packets are G.722.
 pub(crate) fn hears_in(call: &Call, hz: u32, g722: bool, what: &str) {
     call.audio().forget();
     hears(call, hz, what);
@@ -21,7 +21,7 @@ pub(crate) fn hears_in(call: &Call, hz: u32, g722: bool, what: &str) {
     assert_eq!(counts.in_g722, wanted, "{what}: {counts:?}");
 }
 
-/// Waits until the details of the only call have these codecs, and say whether it is transcoded.
+/// Waits until the API shows these codecs and this transcoding state for the only call.
 pub(crate) fn shows(cluster: &Cluster, codecs: [&str; 2], transcoded: bool) {
     let mut seen = None;
     let fits = |call: &Value| {
@@ -87,7 +87,7 @@ fn g722_is_kept_where_both_have_it_and_else_transcoded() {
     call.hang_up();
     third.ended(DEADLINE).expect("it is told");
 
-    // A call that begins between the two needs no transcoding.
+    // A direct call between the two needs no transcoding.
     let call = caller.call(living[0], "1005");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     hears_in(&call, 880, false, "the caller of a phone with G.711");
@@ -96,7 +96,7 @@ fn g722_is_kept_where_both_have_it_and_else_transcoded() {
     let second = narrow.incoming(1, DEADLINE).expect("it rang there");
     second.ended(DEADLINE).expect("it is told");
 
-    // A phone with G.711 switched off refuses the first offer, and takes the second.
+    // A phone with G.711 disabled rejects the first offer and accepts the second.
     called.need_g722();
     let call = narrow.call(living[0], "1004");
     assert!(call.answered(DEADLINE), "{:?}", call.view());

@@ -1,6 +1,6 @@
-//! The kernel relays the sound of talks, and goes on for a moment when the daemon is gone.
+//! The in-kernel RTP relay, which keeps forwarding briefly after the daemon dies.
 //!
-//! The nodes are in network namespaces. Without the rights for that, each test says that it saw nothing.
+//! The nodes run in network namespaces. Without the privileges for that, each test reports that it was skipped.
 
 use std::net::SocketAddr;
 
@@ -13,7 +13,7 @@ use strowger_tests::talks::Talks;
 
 const DEVICE_PORT: u16 = 6_060;
 const CALLS: usize = 6;
-/// Packets of all ends in one second.
+/// Packets per second across all legs.
 const SECOND: f64 = (2 * CALLS * 50) as f64;
 
 fn start(takeover: Takeover, at: fn(u8) -> SocketAddr) -> Option<Apart> {
@@ -33,7 +33,7 @@ fn packets_in_kernel(cluster: &Apart, node: u8) -> Option<f64> {
     api.metric("strowger_rtp_in_kernel_total", &[])
 }
 
-/// Waits until the kernel of a machine has relayed a second of the talks. Returns that machine.
+/// Waits until one node's kernel has relayed a second's worth of packets. Returns that node.
 fn relaying(cluster: &Apart) -> u8 {
     eventually(DEADLINE, "a kernel relays the talks", || {
         let relays = |node: &u8| packets_in_kernel(cluster, *node).is_some_and(|all| all > SECOND);
@@ -63,7 +63,7 @@ fn sound_outlives_all_daemons_for_a_moment_only() {
     });
     let more = talks.ends.iter().zip(before);
     let more: Vec<u64> = more.map(|(end, before)| received(end) - before).collect();
-    // The kernel sends 30 packets at most. Some more may have waited at a busy phone.
+    // The kernel sends at most 30 packets. A few more may have been queued at a busy phone.
     assert!(more.iter().all(|more| *more < 100), "{more:?}");
     assert!(more.iter().any(|more| *more >= 10), "{more:?}");
 }
@@ -83,7 +83,7 @@ fn next_owner_carries_on_behind_the_kernel_of_a_killed_one() {
         cluster.kill_process(relaying(&cluster));
         relaying(&cluster);
         for end in &talks.ends {
-            // The next owner sends a stream of its own.
+            // The new owner sends its own RTP stream.
             let is_new = |_: &_| end.audio().counts().source_changes > 0;
             assert!(end.wait(DEADLINE, is_new).is_some(), "{:?}", end.view());
         }

@@ -1,4 +1,4 @@
-//! Checks of sound in which several tones are added up.
+//! Assertions on mixed audio that contains several tones.
 
 use std::time::Duration;
 
@@ -6,12 +6,12 @@ use strowger_tests::phone::Call;
 use strowger_tests::poll::DEADLINE;
 use strowger_tests::tone;
 
-/// The audio that is judged.
+/// The length of audio that is analysed.
 const HEARD: Duration = Duration::from_millis(400);
-/// All audio that a phone keeps.
+/// All the audio that a phone buffers.
 const KEPT: Duration = Duration::from_secs(3);
 
-/// Checks that each of these hears all the others, and not itself.
+/// Asserts that each party receives all the other tones, but not its own.
 pub(crate) fn all_hear(parties: &[(&Call, u32)]) {
     for (call, _) in parties {
         call.audio().forget();
@@ -22,13 +22,13 @@ pub(crate) fn all_hear(parties: &[(&Call, u32)]) {
     }
 }
 
-/// Checks that nothing of this tone was in what a party has heard in the last seconds.
+/// Asserts that this tone is absent from the last few seconds of a party's audio.
 pub(crate) fn never_heard(call: &Call, hz: u32) {
     let share = tone::share(&call.audio().heard(KEPT), tone::RATE, hz);
     assert!(share < 0.02, "{share} of it was at {hz} Hz");
 }
 
-/// Checks that a party hears each of these tones, and none of those.
+/// Asserts that a party receives every `expected` tone and no `unwanted` one.
 pub(crate) fn hears_only(call: &Call, wanted: &[u32], unwanted: &[u32]) {
     let heard = || {
         let samples = call.audio().heard(HEARD);
@@ -36,7 +36,7 @@ pub(crate) fn hears_only(call: &Call, wanted: &[u32], unwanted: &[u32]) {
         let shares = [wanted, unwanted].map(|all| all.iter().map(share).collect::<Vec<f64>>());
         (samples.len(), shares)
     };
-    // Equal tones have equal shares of the energy.
+    // Equal tones have equal energy ratios.
     let least = 0.6 / wanted.len() as f64;
     let is_right = || {
         let (length, [wanted, unwanted]) = heard();

@@ -1,5 +1,4 @@
-//! How calls sound: a party who is not heard is shown and told at every node, and records say how each
-//! leg sounded.
+//! Call quality: a party that sends no audio is flagged and alarmed on every node, and CDRs report each leg's quality.
 
 use std::time::{Duration, Instant};
 
@@ -12,11 +11,10 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use crate::failover::reinvite::{answers, hears};
 use crate::operations::alarms::{is_over, stands};
 
-/// The exchange promises three seconds. A busy test machine may take longer, but more than this is a
-/// fault.
+/// The documented detection time is three seconds. A loaded test machine may take longer, but more than this is a bug.
 const BROKEN: Duration = Duration::from_secs(6);
 
-/// The record of the latest call from this number, once there are so many.
+/// The latest CDR from this number, once there are `count` of them.
 fn record(cluster: &Cluster, from: &str, count: usize) -> Value {
     eventually(DEADLINE, "the call has a record", || {
         let mut records = cluster.any_api().cdrs()?;
@@ -25,14 +23,14 @@ fn record(cluster: &Cluster, from: &str, count: usize) -> Value {
     })
 }
 
-/// The line of a record about the sound from this party.
+/// The CDR's quality entry for the audio from this party.
 fn sound_from(record: &Value, party: &str) -> Value {
     let lines = record["quality"].as_array().expect("a list");
     let mut own = lines.iter().filter(|line| line["way"] == "from" && line["party"] == party);
     own.next().unwrap_or_else(|| panic!("{party}: {record:#}")).clone()
 }
 
-/// A call between two phones that send no sound. The one that is called has had so many before.
+/// Connects two muted phones. `prior_calls` is the number of calls that the callee has already received.
 fn unheard(cluster: &Cluster, (caller, called): (&Phone, &Phone), before: usize) -> Call {
     called.set_policy(Policy::Ring);
     let call = caller.call(cluster.service(0), called.user());
@@ -48,7 +46,7 @@ fn unheard(cluster: &Cluster, (caller, called): (&Phone, &Phone), before: usize)
 fn party_who_is_not_heard_is_told_at_every_node() {
     let cluster = Cluster::start("office.toml");
     let phone = |user: &str, hz: u32| {
-        // Each is at a host of its own, as on desks.
+        // Each phone has its own IP address, as desk phones do.
         let address = format!("127.0.0.8{}", user.trim_start_matches("100"));
         let address = address.parse().expect("an address");
         let phone = Phone::new(address, user, &cluster.password(user), hz);

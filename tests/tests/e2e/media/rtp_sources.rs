@@ -1,4 +1,4 @@
-//! Audio is exchanged only with the right hosts, even if others send packets or name addresses.
+//! RTP is exchanged only with the legitimate hosts, even if others send packets or are named in the SDP.
 
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::time::{Duration, Instant};
@@ -29,7 +29,7 @@ fn packet(sequence: u16) -> Vec<u8> {
     bytes
 }
 
-/// A caller without an account, whose messages the test writes itself.
+/// An unauthenticated caller, with hand-built SIP messages.
 struct Stranger {
     signals: UdpSocket,
     server: SocketAddr,
@@ -55,7 +55,7 @@ impl Stranger {
         Self { signals, server, invite }
     }
 
-    /// Waits for a message that satisfies `fits`.
+    /// Waits for a message that satisfies `predicate`.
     fn next(&self, fits: impl Fn(&Message) -> bool) -> Message {
         let mut bytes = [0; 4_096];
         let found = within_time(DEADLINE, || {
@@ -134,9 +134,9 @@ fn stranger_cannot_enter_call_of_silent_phone() {
     let other = silent.incoming(0, DEADLINE).expect("it rings");
     other.answer();
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    // From now on it is silent. The next owner of the call has never received audio from it.
+    // The phone stays silent from now on, so the call's next owner never receives audio from it.
     other.audio().set_sending(false);
-    // Its first packet may still be on its way.
+    // Its first packet may still be in flight.
     let stopped = std::time::Instant::now();
     let last = || call.audio().counts().last.unwrap_or(stopped);
     let quiet = || last().elapsed() > Duration::from_millis(300);

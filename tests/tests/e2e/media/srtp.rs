@@ -1,5 +1,4 @@
-//! Phones that are unlike talk with each other, also after the death of their node: one encrypts its sound and the
-//! other does not, or one has IPv6 and the other IPv4.
+//! Interworking between SRTP and plain RTP, and between IPv6 and IPv4, including after a failover.
 
 use std::net::SocketAddr;
 
@@ -11,7 +10,7 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 use crate::failover::reinvite::{answers, hears};
 
-/// Extensions may encrypt their sound, and the first service address is accompanied by one of IPv6.
+/// Starts a cluster with optional SRTP for extensions, and an additional IPv6 service address.
 fn start() -> Cluster {
     Cluster::start_with("basic.toml", |folder| {
         let path = folder.join("basic.toml");
@@ -27,7 +26,7 @@ fn start() -> Cluster {
     })
 }
 
-/// A phone, and the only service address that it knows.
+/// A phone, and the only service address that it uses.
 struct Line {
     phone: Phone,
     server: SocketAddr,
@@ -45,7 +44,7 @@ impl Line {
         Self { phone, server }
     }
 
-    /// Calls another phone. Returns both sides of the call when the two hear each other.
+    /// Calls another phone. Returns both legs once audio flows both ways.
     fn talk_with(&self, other: &Self) -> [Call; 2] {
         let (own, other) = (&self.phone, &other.phone);
         let before = other.calls().len();
@@ -61,7 +60,7 @@ impl Line {
 #[test]
 fn talks_of_unlike_phones_outlive_their_node() {
     let mut cluster = start();
-    // The founder of the cluster holds the first address, and usually leads.
+    // The bootstrap node holds the first address, and is usually the leader.
     let dying = cluster.service(0);
     let victim = cluster.holder(dying);
     let called = Phone::new("127.0.0.94".parse().expect("an address"), "1004", &cluster.password("1004"), 620);
@@ -90,7 +89,7 @@ fn talks_of_unlike_phones_outlive_their_node() {
     assert!(caller.log().contains("SRTP is Enabled"));
     let calls = cluster.any_api().list("/v1/calls").expect("a list");
     let mut legs = calls[0]["legs"].as_array().into_iter().flatten();
-    // Its keys came over UDP, where anybody on the way can read them.
+    // The SRTP keys were sent over UDP in cleartext, so the call does not count as encrypted.
     assert!(legs.all(|leg: &Value| leg["media"] == "rtp"), "{calls:#?}");
     assert_eq!(calls[0]["encrypted"], false, "{calls:#?}");
     let (_, listed, _) = cluster.command(&["call", "list"]);

@@ -1,5 +1,5 @@
-//! Alarms: a carrier that dies, a full trunk, callers without an agent, a drained and a dead
-//! node raise alarms at every node, and these end with their cause.
+//! A dead carrier, a full trunk, an unstaffed queue and a drained or dead node raise alarms on every node. Each alarm
+//! clears with its cause.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-/// The alarms with this code, as node `asked` reports them.
+/// The alarms with this code, as reported by `node`.
 fn alarms(cluster: &Cluster, asked: u64, code: &str) -> Option<Vec<Value>> {
     let mut alarms = cluster.api(asked).list("/v1/alarms")?;
     alarms.retain(|alarm| alarm["code"] == code);
@@ -133,7 +133,7 @@ fn callers_without_agents_and_lost_nodes_raise_alarms() {
     eventually(DEADLINE, "nothing is wrong", || doctor_is_content(&cluster).then_some(()));
 }
 
-/// Changes the text of `basic.toml` and applies it. Returns what the command prints.
+/// Edits and applies `basic.toml`. Returns the command's stdout.
 fn apply_changed(cluster: &Cluster, change: impl FnOnce(String) -> String) -> String {
     let path = cluster.site_folder().join("basic.toml");
     let site = std::fs::read_to_string(&path).expect("the site is there");
@@ -182,7 +182,7 @@ steps = [
     is_over(&cluster, 1, "SW0230");
 }
 
-/// Everything an operator looks at says that node `asked` is alone and takes no calls.
+/// Asserts that alarms, metrics, the API and `doctor` all report that `node` has no quorum.
 fn is_alone(cluster: &Cluster, asked: u64) {
     let alarm = stands(cluster, asked, "SW0605");
     assert_eq!(alarm["severity"], "critical");

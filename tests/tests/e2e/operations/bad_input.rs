@@ -1,4 +1,4 @@
-//! Bad input gets a clear answer and does no harm.
+//! Invalid input yields a clear error and leaves the node running.
 
 use std::collections::BTreeSet;
 use std::net::{SocketAddr, UdpSocket};
@@ -11,7 +11,7 @@ use strowger_tests::poll::{DEADLINE, eventually, within_time};
 use strowger_tests::programs::{run, strowgerd};
 use strowger_tests::torture;
 
-/// Checks that the program refused: its exit code, and an error line with one of our codes.
+/// Asserts that the command failed with exit code `code` and printed an `SW` error code.
 fn assert_refused(what: &str, seen: &(i32, String, String), code: i32) {
     let (got, out, err) = seen;
     assert_eq!(*got, code, "{what}: exit code; stdout {out:?}, stderr {err:?}");
@@ -40,7 +40,7 @@ fn node_survives_the_torture_messages() {
         while let Ok((length, _)) = socket.recv_from(&mut buffer) {
             let text = String::from_utf8_lossy(&buffer[..length]).into_owned();
             if !heard.insert(text.clone()) {
-                // Nobody acknowledges the refusal of an earlier INVITE, so it is repeated.
+                // The rejection of an earlier INVITE is retransmitted, because the test sends no ACK.
                 continue;
             }
             let status = text.strip_prefix("SIP/2.0 ").and_then(|rest| rest.get(..3)?.parse().ok());
@@ -171,7 +171,7 @@ fn a_full_port_pool_is_refused_and_recovers() {
     };
     eventually(DEADLINE, "the ports come back", serves);
 
-    // An extension has a quarter of the ports, in a trusted network too: enough for one call.
+    // One extension is limited to a quarter of the ports, even on a trusted network. Here that is one call.
     let trusted = "127.0.0.1".parse().expect("an address");
     let extension = Phone::new(trusted, "1003", &cluster.password("1003"), 500);
     let first = extension.call(server, "4008");

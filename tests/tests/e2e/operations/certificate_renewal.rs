@@ -1,4 +1,4 @@
-//! A node renews its certificate for HTTPS while it runs.
+//! A node renews its HTTPS certificate without a restart.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -11,7 +11,7 @@ use strowger_tests::programs;
 
 const FORTY_DAYS_H: usize = 40 * 24;
 
-/// Runs the operators' program over HTTPS, with another clock if one is given.
+/// Runs the CLI over HTTPS, optionally with a fake clock.
 fn ask(machine: &Lone, clock: Option<&Clock>, words: &[&str]) -> (i32, String, String) {
     let mut command = machine.command(&programs::path("strowger"), words);
     command
@@ -22,14 +22,14 @@ fn ask(machine: &Lone, clock: Option<&Clock>, words: &[&str]) -> (i32, String, S
     programs::run(&mut command)
 }
 
-/// The end of the node's certificate.
+/// The expiry time of the node's certificate.
 fn end(machine: &Lone, clock: Option<&Clock>) -> Option<String> {
     let (_, nodes, _) = ask(machine, clock, &["node", "list", "--output", "json"]);
     let nodes: Value = serde_json::from_str(&nodes).ok()?;
     Some(nodes[0]["certificate_ends_at"].as_str()?.to_owned())
 }
 
-/// The connections of clients to the node: both addresses, without what waits in the queues.
+/// Established client connections to the node: both endpoints, without the queue sizes.
 fn connections(machine: &Lone) -> String {
     let words = ["-tnH", "state", "established", "dport", "=", ":8080"];
     let lines = programs::run(&mut machine.command(Path::new("ss"), &words)).1;
@@ -70,7 +70,7 @@ fn certificate_is_renewed_under_open_connections() {
     assert!(second > first);
     let still = connections(&machine);
     assert!(still.contains(open.trim()), "{open} became {still}");
-    // A client whose clock stayed behind is told so.
+    // A client whose clock was not advanced reports clock skew.
     let (code, _, err) = ask(&machine, None, &["node", "list"]);
     assert_eq!(code, 4);
     assert!(err.contains("clock skew: local time is"), "{err}");

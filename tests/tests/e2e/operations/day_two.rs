@@ -1,5 +1,5 @@
-//! An operator's second day: a site to start from, with the phones of another exchange; two hundred
-//! more from a table; machines that move; old calls looked up, and a file for Excel.
+//! Day-two operations: generating a site from another PBX's extensions, importing 200 phones from CSV, renumbering
+//! hosts, and CDR search and export.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::terminal::Terminal;
 
-/// An extension of `sites/freepbx.csv` and its password there.
+/// An extension from `sites/freepbx.csv` and its password.
 const ANNA: (&str, &str) = ("201", "00112233445566778899aabbccddeeff");
 
 fn phone(cluster: &Cluster, address: IpAddr, user: &str) -> Phone {
@@ -27,7 +27,7 @@ fn registers(cluster: &Cluster, phone: &Phone) {
     });
 }
 
-/// Has `site new` ask for everything at a terminal. Enter takes what stands in brackets.
+/// Runs `site new` interactively. An empty answer accepts the default.
 fn answer_questions(cluster: &Cluster, file: &str) {
     let mut command = cluster.client();
     command.args(["site", "new", file]);
@@ -54,8 +54,7 @@ fn answer_questions(cluster: &Cluster, file: &str) {
     assert!(out.contains("030555010 routes to queue sales"), "{out}");
 }
 
-/// Adds two hundred extensions to the site, and a phone for each from a table, as Excel writes it in
-/// German.
+/// Adds 200 extensions to the site and imports a phone for each from a CSV file in German Excel format.
 fn add_two_hundred_phones(cluster: &Cluster, site: &str) {
     let text = std::fs::read_to_string(site).expect("written");
     let more = "\n[[extension]]\nrange = \"1001-1200\"\n\n\
@@ -81,7 +80,7 @@ fn add_two_hundred_phones(cluster: &Cluster, site: &str) {
     });
 }
 
-/// All machines get other addresses while they are off. The same command tells each node.
+/// Changes every host's IP address while the cluster is down, using the same `move` command on each node.
 fn move_all_machines(cluster: &mut Cluster) {
     let new = |node: u64| format!("127.0.0.{}", 10 + node);
     let pairs = [1, 2, 3].map(|node| format!("127.0.0.{node}={}", new(node)));

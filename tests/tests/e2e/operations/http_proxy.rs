@@ -14,7 +14,7 @@ use strowger_tests::programs::{self, ip};
 pub(crate) struct Server(Child, PathBuf);
 
 impl Server {
-    /// Starts it in `folder`, and waits until it listens on `address`.
+    /// Runs `script` in `dir` and waits until it listens on `address`.
     pub(crate) fn start(folder: &Path, script: &str, address: &str) -> Self {
         let path = folder.join(format!("{address}.log"));
         let log = File::create(&path).expect("writable");
@@ -37,7 +37,7 @@ impl Drop for Server {
     }
 }
 
-/// A shell in `folder`, without the machine's proxy and CA settings.
+/// A shell in `dir`, without the host's proxy and CA settings.
 pub(crate) fn shell(folder: &Path, script: &str) -> Command {
     let path = format!("{}:/usr/sbin:/usr/bin:/sbin:/bin", programs::folder().display());
     let mut command = Command::new("/bin/sh");
@@ -75,7 +75,7 @@ pub(crate) fn apply(cluster: &Cluster, sections: &str) -> (i32, String, String) 
     cluster.command(&["site", "apply", &path.to_string_lossy()])
 }
 
-/// Writes the counterparts' files, and returns the nodes' environment.
+/// Writes the files that the proxy and mock services need, and returns the nodes' environment.
 fn prepare(folder: &Path) -> Vec<(String, String)> {
     for name in ["crm", "mail"] {
         self_signed(folder, name, "IP:192.0.2.80");
@@ -148,7 +148,7 @@ fn integrations_authenticate_through_a_proxy_across_failover() {
         assert!(code != 0 && err.contains(error), "{to}: {err}");
     }
 
-    // Node 1 has made the last renewal, so the next node needs its refresh token.
+    // Node 1 refreshed the token last, so its successor needs the rotated refresh token.
     cluster.kill(1);
     let host = fs::read_to_string("/proc/sys/kernel/hostname").expect("Linux");
     for line in ["webhook s3cret True\n".to_owned(), format!("mail {host}")] {

@@ -1,8 +1,8 @@
-//! Common mistakes of operators: a wrong address, missing rights, a full disk, a log that was
-//! moved away. Each ends well, or is reported within seconds.
+//! Common operator errors: a wrong address, missing privileges, a full disk, a rotated log. Each is either harmless or
+//! reported within seconds.
 //!
-//! Three nodes in network namespaces on one bridge, with small disks. Without the rights for
-//! that, each test says that it saw nothing.
+//! Three nodes run in network namespaces on one bridge, with small disks. The tests are skipped without the necessary
+//! privileges.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -18,14 +18,14 @@ use strowger_tests::lone::{Lone, OWN};
 use strowger_tests::phone::{Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-/// A mistake is reported within this time.
+/// An error must be reported within this time.
 const TOLD: Duration = Duration::from_secs(5);
 
 fn site() -> Site {
     Site::new(Takeover::Address, (1..=3).map(moving))
 }
 
-/// The machine of the node that holds a service address.
+/// The host of the node that holds a service address, according to `node`.
 fn holder(cluster: &Apart, asked: u8, address: u8) -> Option<u8> {
     let wanted = moving(address).ip().to_string();
     let about = cluster.api(asked).get("/v1/cluster").ok()?.json;
@@ -35,7 +35,6 @@ fn holder(cluster: &Apart, asked: u8, address: u8) -> Option<u8> {
     cluster.machine(id)
 }
 
-/// The alarms that a node reports.
 fn alarms(cluster: &Apart, asked: u8) -> Vec<Value> {
     let overview = cluster.api(asked).get("/v1/overview").ok();
     let alarms = overview.and_then(|answer| answer.json["alarms"].as_array().cloned());
@@ -111,7 +110,8 @@ fn node_without_rights_gives_up_its_addresses_and_says_why() {
         Some(nodes.iter().all(|node| node["state"] == "up"))
     };
     cluster.end(victim);
-    // Otherwise the node's earlier run might pass for the new one, and its start would count as the wait for the alarm.
+    // Otherwise the previous incarnation could be mistaken for the new one, and startup time would count towards the
+    // alarm latency.
     eventually(DEADLINE, "the node is down", || (!are_all_up(&cluster)?).then_some(()));
     cluster.run_unprivileged(victim);
     eventually(DEADLINE, "the node is up", || are_all_up(&cluster)?.then_some(()));
@@ -229,8 +229,7 @@ fn a_full_disk_drains_its_node_and_room_brings_it_back() {
     disk.fill_but(30);
     println!("{}", alarm(&cluster, other, "SW0122"));
     assert_eq!(holder(&cluster, other, at), Some(victim), "it is only told");
-    // The disk is filled so fast that the store may fail before the node can report it: then the
-    // node ends.
+    // The disk fills so fast that the store may fail before the node reports it, in which case the node exits.
     let told = latency::measure(TOLD, "the others say what is wrong", || {
         disk.fill();
         let alarms = alarms(&cluster, other);
@@ -249,7 +248,7 @@ fn a_full_disk_drains_its_node_and_room_brings_it_back() {
     let again = calls(&caller, at, "1002").expect("new calls are taken by the others");
     again.hang_up();
 
-    // If it has ended, a supervisor starts it again.
+    // If the node exited, restart it as a process supervisor would.
     if let Some(code) = cluster.exit_code(victim, TOLD) {
         assert_eq!(code, 4);
         cluster.start_again(victim);
@@ -348,7 +347,7 @@ fn a_log_moved_away_is_opened_anew_and_commands_need_no_flags() {
     assert_eq!(code, 0, "{err}");
     assert!(out.contains("swj1."), "{out}");
 
-    // No command has run on this machine before its node ends.
+    // The CLI has never run on this host before its node stops.
     let data = cluster.log_file(3).with_file_name("../data");
     eventually(DEADLINE, "the daemon names the other nodes", || {
         let nodes = std::fs::read_to_string(data.join("admin.token.nodes")).ok()?;
@@ -362,7 +361,7 @@ fn a_log_moved_away_is_opened_anew_and_commands_need_no_flags() {
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
-/// The commands on the first page of the documentation, on a machine with an ordinary address.
+/// Runs the documented quick start on a host with a non-loopback address.
 #[test]
 fn the_next_command_after_init_and_run_works_without_flags() {
     let Some(mut machine) = Lone::make() else {

@@ -1,4 +1,4 @@
-//! Prometheus watches the exchange with the files of `packaging/dist/monitoring` and the scrape job of
+//! Prometheus monitors the cluster using the files in `packaging/dist/monitoring` and the scrape job from
 //! `docs/operators/monitoring.md`.
 
 use std::fs::File;
@@ -13,10 +13,9 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs;
 use strowger_tests::unpacked::Unpacked;
 
-/// Prometheus listens here.
+/// Prometheus listen address.
 const PROMETHEUS: &str = "127.0.0.90:9090";
 
-/// Ended when dropped.
 struct Ends(Child);
 
 impl Drop for Ends {
@@ -26,7 +25,7 @@ impl Drop for Ends {
     }
 }
 
-/// Every query of the dashboard.
+/// Collects every PromQL query in the dashboard.
 fn queries(panel: &Value, found: &mut Vec<String>) {
     match panel {
         Value::Object(fields) => {
@@ -38,7 +37,7 @@ fn queries(panel: &Value, found: &mut Vec<String>) {
     }
 }
 
-/// The numbers that a query gives now.
+/// Runs an instant query and returns its values.
 fn ask(query: &str) -> Option<Vec<f64>> {
     let request = ureq::get(format!("http://{PROMETHEUS}/api/v1/query")).query("query", query);
     let text = request.call().ok()?.body_mut().read_to_string().ok()?;
@@ -71,7 +70,7 @@ fn prometheus_accepts_everything_and_the_dashboard_has_data() {
     let metrics = cluster.api(1).get("/metrics").expect("it answers").text;
     promtool(&["check", "metrics"], &metrics);
 
-    // The job of the page. The nodes are on this machine, where they speak plain HTTP.
+    // Use the documented scrape job. The nodes run on loopback, where they serve plain HTTP.
     let page = manual::page("operators/monitoring.md");
     let job = &manual::blocks(&page, "Prometheus and Grafana", "yaml")[0];
     let targets: Vec<String> = (1..=3).map(|node| cluster.api(node).base().to_owned()).collect();

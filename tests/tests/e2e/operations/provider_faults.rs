@@ -1,7 +1,8 @@
-//! Every job and campaign kind against the same provider faults.
+//! Runs every job and campaign kind against the same provider faults.
 //!
-//! A test is one row of the matrix: it runs all [`KINDS`] at once, each with a provider of its own, and reports every
-//! cell that fails. In the end, each item is delivered once, visibly failed, or unknown where the protocol cannot tell.
+//! Each test is one row of the matrix: it runs all [`KINDS`] concurrently, each with its own provider, and reports
+//! every failing cell. Each item must end up delivered once, visibly failed, or unknown where the protocol is
+//! ambiguous.
 
 mod checks;
 mod kinds;
@@ -158,7 +159,7 @@ impl Row {
         Self::with_kinds(KINDS.iter(), fault, nodes)
     }
 
-    /// A row of `make test`, which leaves case actions to the long tests.
+    /// The reduced row for `make test`, without case actions.
     fn short(fault: Fault) -> Self {
         Self::with_kinds(KINDS.iter().filter(|kind| kind.source != CASE), fault, 1)
     }

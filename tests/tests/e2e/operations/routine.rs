@@ -1,5 +1,4 @@
-//! Operators' work on a running exchange: digest algorithms, imports, settings from the
-//! environment, removal of a node.
+//! Routine operations on a running cluster: digest algorithms, imports, environment overrides and node removal.
 
 use std::fmt::Write as _;
 use std::net::IpAddr;
@@ -14,7 +13,7 @@ fn local(last: u8) -> IpAddr {
     IpAddr::from([127, 0, 0, last])
 }
 
-/// Applies the site with these algorithms.
+/// Applies the site with these digest algorithms.
 fn offer(cluster: &Cluster, algorithms: &str) {
     let folder = cluster.site_folder();
     let text = std::fs::read_to_string(folder.join("basic.toml")).expect("copied at the start");
@@ -26,7 +25,7 @@ fn offer(cluster: &Cluster, algorithms: &str) {
     assert_eq!(code, 0, "{err}");
 }
 
-/// Calls 4008 and hears its greeting.
+/// Calls 4008 and asserts that the greeting plays.
 fn is_greeted(cluster: &Cluster, phone: &Phone) {
     let call = phone.call(cluster.service(4), "4008");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
@@ -142,7 +141,7 @@ fn imports_settings_and_removal_of_a_node() {
     });
     let socket = std::net::UdpSocket::bind("127.0.0.84:0").expect("a free port");
     eventually(DEADLINE, "the running daemon keeps to the variable", || {
-        // The holder of an address may still be about to bind it.
+        // The holder may not have bound the address yet.
         for _ in 0..20 {
             socket.send_to(b"OPTIONS sip:x SIP/2.0\r\n\r\n", at_three).expect("loopback");
         }

@@ -33,7 +33,7 @@ pub(crate) fn start_text_campaign(cluster: &Cluster, keys: &[&str], list: &str) 
     run(cluster, &["task", "import", "news", file.to_str().expect("UTF-8")]);
 }
 
-/// Its tone is a beep to AMD.
+/// AMD detects its 1 kHz tone as a voicemail beep.
 fn gateway() -> Phone {
     Phone::at(SocketAddr::from(([127, 0, 0, 52], 5_070)), "carrier", "", 1_000)
 }

@@ -62,7 +62,7 @@ fn speech((voice, text): (&str, &str)) -> Vec<i16> {
     Clip::from_file(&std::fs::read(file.path()).expect("it was written")).expect("a WAV file").pcm().to_vec()
 }
 
-/// The audio after `delay_ms`, attenuated by `divisor`, over white noise with this peak.
+/// Simulates a line: delays `audio` by `delay_ms`, attenuates it by `divisor` and adds white noise with peak `noise`.
 fn on_line(audio: &[i16], (delay_ms, divisor, noise): (usize, i16, i32)) -> Vec<i16> {
     let mut state = 1_u32;
     let samples = [&silence(delay_ms)[..], audio, &silence(6_000)[..]].concat().into_iter().map(|sample| {
@@ -72,7 +72,7 @@ fn on_line(audio: &[i16], (delay_ms, divisor, noise): (usize, i16, i32)) -> Vec<
     samples.collect()
 }
 
-/// The result, and its time in ms.
+/// Returns the result and the detection time in ms.
 fn detect(phase: AmdPhase, audio: &[i16]) -> (AmdResult, usize) {
     let mut detector = AmdDetector::new(phase);
     let mut frames = audio.chunks(160).zip((20..).step_by(20));

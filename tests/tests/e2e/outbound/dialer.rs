@@ -85,7 +85,7 @@ fn surplus_calls_reach_an_agent_or_the_opt_out_offer() {
     let entry = eventually(DEADLINE, "the opt-out", || cluster.command_list(&["dnc", "list"]).pop());
     assert_eq!(entry["number"], abandoned.peer_message().user("To"));
 
-    // Nobody is free, so this caller waits beyond the service level's target while the confirmation plays.
+    // No agent is available, so this caller waits past the service level target while the confirmation plays.
     let caller = phone(&cluster, 9);
     let inbound = caller.call(cluster.service(1), "4008");
     abandoned.ended(DEADLINE).expect("the confirmation ends the call");
@@ -111,7 +111,7 @@ fn preview(cluster: &Cluster, agent: &Phone, carrier: &Phone) {
     hears(&callee, AGENT_HZ, "the previewed callee");
 }
 
-/// Every other callee answers after a second and talks for two; the others are busy.
+/// Every second callee answers after a second and talks for two; the rest are busy.
 fn act_as_callee(n: usize, call: &Call) {
     let view = call.view();
     match view.answered {

@@ -1,4 +1,4 @@
-//! The manual's `cargo install --git` yields programs that carry a call once their sources are deleted.
+//! The documented `cargo install --git` yields binaries that carry a call after their sources are deleted.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ use strowger_tests::programs::repository;
 
 use crate::operations::http_proxy::succeed;
 
-/// What the make targets and the test runner may set, and a user's shell lacks.
+/// Variables that make targets and the test runner may set, but a user's shell would not.
 const BUILD_VARIABLES: [&str; 6] = [
     "CARGO_TARGET_DIR",
     "JEMALLOC_OVERRIDE",
@@ -32,7 +32,8 @@ fn programs_installed_from_git_carry_a_call() {
     place_call(root.path());
 }
 
-/// Cargo checks the sources out into its home, so that is temporary, and shares only the registry and configuration.
+/// Cargo checks the sources out into `CARGO_HOME`, so this uses a temporary one that shares only the registry and
+/// configuration.
 fn install(root: &Path) {
     let cargo_home = tempfile::tempdir().expect("a directory");
     let shared = std::env::var_os("CARGO_HOME").map(PathBuf::from);
@@ -59,7 +60,7 @@ fn install(root: &Path) {
 
 fn place_call(root: &Path) {
     let _network = Network::own();
-    // `Daemon` passes on a command's arguments, but not its directory.
+    // `Daemon` preserves a command's arguments, but not its working directory.
     let program = |name: &str| {
         let mut command = Command::new("env");
         command.args(["-i", "-C"]).arg(root).arg(format!("HOME={}", root.display())).arg(root.join("bin").join(name));

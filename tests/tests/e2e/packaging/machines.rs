@@ -1,7 +1,6 @@
-//! Three bare Debian machines become one exchange. Their operator types what the pages say: the
-//! commands and files below are read from `docs/getting-started/installation.md` and
-//! `docs/operators/`. Nothing is replaced but the daemon's own answers (a token), so a page that
-//! misleads fails here.
+//! Installs a cluster on three bare Debian hosts. The commands and files are read from
+//! `docs/getting-started/installation.md` and `docs/operators/`. Only daemon output (a token) is substituted, so
+//! incorrect docs fail this test.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -16,14 +15,14 @@ use strowger_tests::manual::{blocks, page};
 use strowger_tests::poll::{DEADLINE, eventually, within_time};
 use strowger_tests::programs;
 
-/// From the package to calls both ways.
+/// Time limit from package installation to inbound and outbound calls.
 const READY_MAX: Duration = Duration::from_secs(600);
-/// The names of all machines of the exchange, and their addresses on the page.
+/// Host names and the last octets of their addresses, as in the docs.
 const NAMES: [(&str, u8); 3] = [("pbx1", 11), ("pbx2", 12), ("pbx3", 13)];
-/// The carrier's address, and the password of its accounts (see `kamailio.cfg`).
+/// The last octet of the carrier's address, and its account password (see `kamailio.cfg`).
 const CARRIER: (u8, &str) = (50, "geheim");
 
-/// An operator with machines and the page that says how they become an exchange.
+/// Runs the commands of the installation guide on the hosts.
 struct Operator {
     machines: Vec<Machine>,
     install: String,
@@ -31,7 +30,7 @@ struct Operator {
 }
 
 impl Operator {
-    /// Types these lines on a machine. Returns everything printed on standard output.
+    /// Runs each line on a host and returns the combined stdout.
     fn types(&self, machine: &Machine, lines: &str) -> String {
         let mut printed = String::new();
         let name = machine.name();
@@ -44,17 +43,17 @@ impl Operator {
         printed
     }
 
-    /// The commands in a part of the page.
+    /// The shell commands in a section of the guide.
     fn part(&self, heading: &str) -> String {
         blocks(&self.install, heading, "sh").concat()
     }
 
-    /// Prints how long it took until now.
+    /// Prints a message with the elapsed time.
     fn notes(&self, what: &str) {
         println!("{:6.1} s  {what}", self.began.elapsed().as_secs_f64());
     }
 
-    /// Waits until the exchange finds nothing wrong with itself.
+    /// Waits until `strowger doctor` passes with `nodes` nodes.
     fn sees_all_well(&self, nodes: usize) {
         let all = format!("{nodes} of {nodes}");
         let mut last = String::new();
@@ -68,7 +67,7 @@ impl Operator {
         self.notes(&format!("`strowger doctor`: all is well with {nodes} machines"));
     }
 
-    /// The state of the node on each machine, with what it waits for.
+    /// The systemd state and status text of each node.
     fn states(&self) -> String {
         let state = |machine: &Machine| {
             let (state, waits) = (unit(machine, "ActiveState"), unit(machine, "StatusText"));
@@ -93,7 +92,7 @@ impl Operator {
     }
 }
 
-/// The package and the tarball, as `make package` makes them, but not compressed.
+/// Builds the package and the tarball like `make package`, but uncompressed.
 fn packages(folder: &Path) -> [PathBuf; 2] {
     let mut build = Command::new(programs::repository().join("packaging/build/package.sh"));
     let build = build.arg(programs::folder()).arg(folder).arg("none");
@@ -103,8 +102,7 @@ fn packages(folder: &Path) -> [PathBuf; 2] {
     made.try_into().expect("it names both")
 }
 
-/// Starts the machines of the exchange, and that of the carrier. The last one of the exchange has
-/// only the tarball.
+/// Starts the cluster's hosts and the carrier's. The last cluster host gets only the tarball.
 fn start(lan: &Lan, packages: &[PathBuf; 2]) -> (Vec<Machine>, Machine) {
     let start = |(name, last)| lan.start(name, "bare", last);
     let mut machines: Vec<Machine> = NAMES.map(start).into();
@@ -117,7 +115,7 @@ fn start(lan: &Lan, packages: &[PathBuf; 2]) -> (Vec<Machine>, Machine) {
         let content = std::fs::read(file).expect("just made");
         machine.write(&format!("/srv/{name}"), content);
         machine.write("/etc/hosts", &hosts);
-        // The operator answers yes.
+        // Answers apt's prompts.
         machine.write("/etc/apt/apt.conf.d/90yes", "APT::Get::Assume-Yes \"true\";\n");
     }
     telco.wait();
@@ -147,7 +145,7 @@ fn password<'a>(printed: &'a str, extension: &str) -> &'a str {
     row.expect("the extension got a password").1.trim()
 }
 
-/// A phone on a desk, which answers by itself.
+/// An auto-answering desk phone.
 struct Desk {
     phone: Baresip,
     tone_hz: u32,
@@ -174,7 +172,7 @@ impl Desk {
         Self { phone, tone_hz, _place: place }
     }
 
-    /// Waits until both ends of a call have heard the other for half a second more.
+    /// Waits for another half second of two-way audio.
     fn talks_with(&self, other: &Self) {
         let heard = || {
             let here = self.phone.tenths_of(other.tone_hz);
@@ -188,14 +186,13 @@ impl Desk {
     }
 }
 
-/// A property of the daemon's unit.
+/// A property of the daemon's systemd unit.
 fn unit(machine: &Machine, property: &str) -> String {
     let line = format!("systemctl show strowgerd --value --property={property}");
     machine.run(&line).1.trim().to_owned()
 }
 
-/// Everything from the package to an exchange of three machines. Returns the site file, and the
-/// passwords that were printed.
+/// Installs a three-node cluster from the packages. Returns the site file and the printed passwords.
 fn install(operator: &Operator) -> (String, String) {
     let [first, others @ ..] = &operator.machines[..] else {
         panic!("there are machines");
@@ -222,8 +219,8 @@ fn install(operator: &Operator) -> (String, String) {
     (site, passwords)
 }
 
-/// Connects phones and the carrier, and calls. Returns the ends of a call that goes on: 1002, who is
-/// at the second service address, and a customer of the carrier.
+/// Connects phones and the carrier, and places calls. Returns both parties of a call that is still up: 1002, registered
+/// at the second service address, and a subscriber of the carrier.
 fn call(operator: &Operator, site: &str, passwords: &str) -> (Desk, Desk) {
     let first = Desk::new(31, 21, ("1001", password(passwords, "1001")));
     let mut second = Desk::new(41, 22, ("1002", password(passwords, "1002")));
@@ -254,9 +251,8 @@ fn call(operator: &Operator, site: &str, passwords: &str) -> (Desk, Desk) {
     (second, customer)
 }
 
-/// The daemon of the machine with the call is killed. The service manager starts it again, and
-/// another one that hangs. It waits for a sign of life as long as the unit says, here less than in
-/// the package.
+/// Kills the daemon that carries the call, then freezes another one; systemd must restart both. The watchdog timeout is
+/// shorter than in the package.
 fn mishaps(operator: &Operator, (mut caller, customer): (Desk, Desk)) {
     let machine = operator.holder(22);
     let kill = "systemctl kill --kill-who=main --signal";
@@ -280,7 +276,7 @@ fn mishaps(operator: &Operator, (mut caller, customer): (Desk, Desk)) {
     operator.sees_all_well(3);
 }
 
-/// Later: a backup, a newer version, and a machine that is taken away.
+/// Exercises a backup, an upgrade and node removal.
 fn years_later(operator: &Operator) {
     let [first, second, ..] = &operator.machines[..] else {
         panic!("there are machines");
@@ -288,7 +284,7 @@ fn years_later(operator: &Operator) {
     let backups = page("operators/backup-restore.md");
     let save_key = blocks(&backups, "Save the backup key", "sh").concat();
     operator.types(first, &save_key);
-    // The timer, which the node has started, does this once a day.
+    // The systemd timer, started with the node, runs this daily.
     let daily = "systemctl is-active strowger-backup.timer\nsystemctl start strowger-backup\n\
                  ls -d /var/backups/strowger/*";
     println!("{}", operator.types(first, daily));

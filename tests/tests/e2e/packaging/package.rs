@@ -1,5 +1,5 @@
-//! The Debian package, built from the programs under test: its files, and a node that runs from
-//! them under a service manager. Nothing is installed on this machine.
+//! The Debian package, built from the binaries under test: its contents, and a node run from them under a mock service
+//! manager. Nothing is installed on the host.
 
 use std::io::ErrorKind;
 use std::os::unix::net::UnixDatagram;
@@ -16,10 +16,10 @@ use strowger_tests::network::Network;
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::programs::{self, repository, run};
 
-/// The folder of the daily backups.
+/// The directory for daily backups.
 const BACKUPS: &str = "/var/backups/strowger";
 
-/// Files that the package promises.
+/// Files that the package must contain.
 const FILES: &[&str] = &[
     "etc/strowger",
     "usr/bin/strowger",
@@ -48,7 +48,7 @@ fn succeeds(command: &mut Command) -> String {
     out
 }
 
-/// Builds the package and the tarball, and unpacks each into a folder of its own.
+/// Builds the package and the tarball, and unpacks each into its own directory.
 fn unpack(folder: &Path) -> [PathBuf; 2] {
     let mut build = Command::new(repository().join("packaging/build/package.sh"));
     build.arg(programs::folder()).arg(folder).arg("none");
@@ -68,7 +68,7 @@ fn unpack(folder: &Path) -> [PathBuf; 2] {
     [root, other]
 }
 
-/// Has systemd read the units, with the unpacked daemon in the place of the installed one.
+/// Runs `systemd-analyze verify` on the units, pointed at the unpacked daemon.
 fn verify_units(root: &Path) {
     let folder = root.with_file_name("units");
     std::fs::create_dir(&folder).expect("a temporary folder is writable");
@@ -89,14 +89,14 @@ fn verify_units(root: &Path) {
         output => {
             let said = output.expect("it runs").stderr;
             let said = String::from_utf8_lossy(&said).into_owned();
-            // Other units of this machine are not ours.
+            // Ignore warnings about the host's other units.
             let ours = said.lines().find(|line| line.contains("strowger"));
             assert_eq!(ours, None, "{said}");
         }
     }
 }
 
-/// Waits for a message to the service manager that begins with `wanted`.
+/// Waits for an `sd_notify` message that starts with `expected`.
 fn told(manager: &UnixDatagram, wanted: &str) {
     let until = Instant::now() + DEADLINE;
     let mut message = [0; 1_024];
@@ -113,7 +113,7 @@ fn told(manager: &UnixDatagram, wanted: &str) {
     panic!("the service manager was not told {wanted}");
 }
 
-/// The arguments with which the package takes its daily backup, but for this folder.
+/// The arguments of the packaged daily backup, redirected to `dir`.
 fn daily_backup(root: &Path, folder: &Path) -> Vec<String> {
     let unit = root.join("usr/lib/systemd/system/strowger-backup.service");
     let unit = std::fs::read_to_string(unit).expect("in the package");
@@ -125,8 +125,7 @@ fn daily_backup(root: &Path, folder: &Path) -> Vec<String> {
     line.split(' ').map(str::to_owned).collect()
 }
 
-/// Runs the demonstration with the unpacked programs, as the quickstart says, until there are calls to
-/// see.
+/// Runs the quickstart demo with the unpacked binaries until it has live calls.
 fn demonstrate(root: &Path, folder: &Path) {
     let (dir, log) = (folder.join("demo"), folder.join("demo.log"));
     let began = Instant::now();

@@ -1,7 +1,7 @@
-//! The set-up script: fast if nothing is missing, and clear if it cannot help.
+//! The setup script: a no-op if nothing is missing, and a clear error if it cannot proceed.
 //!
-//! The real script runs. Only the programs by which it examines the machine (`dpkg-query`,
-//! `id`, `sudo`, `apt-get`) are replaced by small scripts in front of the path.
+//! The real script runs. Only the commands that inspect or change the host (`dpkg-query`, `id`, `sudo`, `apt-get`) are
+//! stubbed through `PATH`.
 
 use std::os::unix::process::CommandExt;
 use std::path::Path;
@@ -19,7 +19,7 @@ fn setup(arguments: &[&str]) -> Command {
     command
 }
 
-/// Puts scripts in front of the path.
+/// Writes stub scripts to `dir` and prepends it to `PATH`.
 fn pretend(command: &mut Command, folder: &Path, programs: &[(&str, &str)]) {
     use std::os::unix::fs::PermissionsExt;
     for (name, body) in programs {
@@ -31,8 +31,8 @@ fn pretend(command: &mut Command, folder: &Path, programs: &[(&str, &str)]) {
     command.env("PATH", format!("{}:{path}", folder.display()));
 }
 
-/// The path with this beginning that the script looks for in the cache `folder`: the script alone
-/// chooses its name.
+/// Traces the script to find the path with this prefix that it probes in the cache `dir`, since only the script knows
+/// the name.
 fn looked_for(folder: &Path, beginning: &str) -> String {
     let mut traced = Command::new("bash");
     traced
@@ -46,7 +46,7 @@ fn looked_for(folder: &Path, beginning: &str) -> String {
     trace[at..].chars().take_while(|c| !c.is_whitespace()).collect()
 }
 
-/// The folder of the cache in which RocksDB would be.
+/// The cache directory where the script expects RocksDB.
 fn full_cache(folder: &Path) -> String {
     let library = looked_for(folder, &format!("{}/rocksdb-", folder.display()));
     library.trim_end_matches("/librocksdb.a").to_owned()
@@ -175,7 +175,7 @@ fn failed_download_falls_back_to_the_source_build() {
     assert!(err.contains("building RocksDB once"), "{err}");
 }
 
-/// Longest time to build everything from scratch on two busy cores, with RocksDB.
+/// Time limit for a cold build, including RocksDB, on two busy cores.
 const COLD_MAX: Duration = Duration::from_secs(90 * 60);
 
 #[test]
@@ -225,7 +225,7 @@ fn a_fresh_clone_builds_demonstrates_and_tests() {
             let ended = demo.try_wait().expect("our own child").is_some();
             (ended || read().lines().any(|line| line.starts_with("ready nodes="))).then_some(ended)
         });
-        // The whole process group, as Ctrl-C in a terminal would.
+        // Signal the whole process group, as Ctrl-C in a terminal would.
         let group = Pid::from_raw(i32::try_from(demo.id()).expect("a pid fits"));
         if ready == Some(false) {
             killpg(group, Signal::SIGTERM).expect("the demo runs");

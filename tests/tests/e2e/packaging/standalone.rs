@@ -1,5 +1,6 @@
-//! Each program compiles by itself, as for `cargo install`. A workspace build unifies features, so our code could come
-//! to rely on one that only another package enables. `make check PART=standalone` takes minutes to find that; this test rules it out.
+//! Each binary must compile standalone, as with `cargo install`. A workspace build unifies features, so our code could
+//! come to rely on one that only another package enables. `make check PART=standalone` takes minutes to detect that;
+//! this test rules it out.
 
 use std::collections::BTreeSet;
 use std::process::Command;

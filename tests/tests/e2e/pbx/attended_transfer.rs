@@ -1,5 +1,4 @@
-//! Calls that are passed on after a word with the colleague, picked up, or parked, whichever nodes
-//! they are at.
+//! Attended transfer, call pickup and call parking, within a node and across nodes.
 
 use std::net::SocketAddr;
 
@@ -17,7 +16,7 @@ fn phone(cluster: &Cluster, user: &str, tone_hz: u32) -> Phone {
     phone
 }
 
-/// Service addresses of two nodes.
+/// Two service addresses held by different nodes.
 fn two_nodes(cluster: &Cluster) -> [SocketAddr; 2] {
     let first = cluster.service(0);
     let holder = cluster.holder(first);
@@ -26,7 +25,7 @@ fn two_nodes(cluster: &Cluster) -> [SocketAddr; 2] {
     [first, other.expect("other nodes hold addresses too")]
 }
 
-/// A phone calls another one, which answers at once: both ends.
+/// Establishes a call and returns the caller's and the callee's legs.
 fn talk(from: &Phone, to: &Phone, server: SocketAddr) -> [Call; 2] {
     answers(to);
     let before = to.calls().len();
@@ -44,7 +43,7 @@ fn hear_each_other([one, two]: [&Call; 2], hz: [u32; 2]) {
     }
 }
 
-/// The record of the call from this phone to this number.
+/// Waits for the CDR of the call between `from` and `to`.
 fn record(cluster: &Cluster, from: &str, to: &str) -> Value {
     eventually(DEADLINE, "the call has a record", || {
         let records = cluster.any_api().cdrs()?.into_iter();
@@ -58,7 +57,7 @@ fn record(cluster: &Cluster, from: &str, to: &str) -> Value {
 fn colleague_who_was_asked_gets_the_caller() {
     let cluster = Cluster::start("office.toml");
     let [here, there] = two_nodes(&cluster);
-    // The other call is at the same node, and at another one.
+    // The consultation runs on the same node first, then on another.
     for (at, users) in [(here, ["1001", "1002", "1003"]), (there, ["1004", "1005", "1006"])] {
         let [caller, called, colleague] =
             [(users[0], 440), (users[1], 620), (users[2], 880)].map(|(user, hz)| phone(&cluster, user, hz));
@@ -70,7 +69,7 @@ fn colleague_who_was_asked_gets_the_caller() {
         hear_each_other([&call, &asked], [440, 880]);
         consult.ended(DEADLINE).expect("the phone is let go there");
         own.ended(DEADLINE).expect("and here");
-        // Each of the two can still hold, resume and hang up.
+        // The transferred call still supports hold, resume and hang-up.
         assert_eq!(asked.hold(), Some(200));
         hears(&call, MUSIC_HZ, "held by the colleague");
         assert_eq!(asked.resume(), Some(200));
@@ -84,7 +83,7 @@ fn colleague_who_was_asked_gets_the_caller() {
         assert_eq!(one["transfers"][0]["to"], users[2]);
         assert_eq!(one["transfers"][0]["status"], 200);
     }
-    // The other call is over when the phone asks: the talk stays as it is.
+    // A REFER that replaces an ended consultation leaves the original call intact.
     let [asks, called, colleague] =
         [("1007", 440), ("1008", 620), ("1009", 880)].map(|(user, hz)| phone(&cluster, user, hz));
     let [call, other] = talk(&asks, &called, here);
@@ -154,9 +153,9 @@ fn ringing_call_is_answered_at_another_phone() {
     for (round, (code, at)) in [("*8", here), ("*81002", there), ("", there)].into_iter().enumerate() {
         let call = caller.call(here, "1002");
         let rings = called.incoming(round, DEADLINE).expect("it rings there");
-        // It is refused until the call has rung for a second.
+        // Pickup is refused until the call has rung for a second.
         let taker = eventually(DEADLINE, "the call is picked up", || {
-            // A key with a lamp names the dialog instead of dialling a code.
+            // A BLF key identifies the dialog with `Replaces` instead of dialling a feature code.
             let taker = match (code, rings.dialog()) {
                 ("", Some(dialog)) => colleague.call_for(at, "1002", &dialog),
                 _ => colleague.call(at, code),
@@ -169,14 +168,14 @@ fn ringing_call_is_answered_at_another_phone() {
         call.hang_up();
         taker.ended(DEADLINE).expect("it is told");
     }
-    // 1012 is in no group, and nothing rings any more.
+    // 1012 is in no pickup group, and no call is ringing any more.
     for (from, code) in [("1012", "*81002"), ("1004", "*8")] {
         let refused = phone(&cluster, from, 440);
         let view = refused.call(here, code).ended(DEADLINE);
         let view = view.expect("it is refused");
         assert_eq!(view.status, Some(480), "{from} {code}");
     }
-    // A talk moves to another phone of the same extension.
+    // An established call moves to another phone of the same extension.
     let [call, own] = talk(&caller, &colleague, here);
     let other = phone(&cluster, "1003", 980);
     let moved = other.call_for(there, "1003", &own.dialog().expect("it stands"));

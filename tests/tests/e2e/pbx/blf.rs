@@ -1,5 +1,4 @@
-//! Busy lamps: a phone is told when a colleague's phone rings, talks and is free again, also while
-//! nodes die.
+//! BLF: subscribers are notified when an extension is ringing, busy or idle, including across failover.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
@@ -76,7 +75,7 @@ fn a_lamp_follows_a_colleague_through_a_call() {
     let named = |name| attribute(&rings.message.body, name).expect("the document names the call");
     let dialog = format!("{};to-tag={};from-tag={}", named("call-id"), named("local-tag"), named("remote-tag"));
     let picker = phone(&cluster, "1005", server);
-    // It is refused until the call has rung for a second.
+    // Pickup is refused until the call has rung for a second.
     let taken = eventually(DEADLINE, "the call is picked up", || {
         let taken = picker.call_for(server, "1004", &dialog);
         taken.answered(DEADLINE).then_some(taken)
@@ -114,7 +113,7 @@ fn lamps_show_offers_of_queues_and_forget_lost_phones() {
     let call = customer.call(server, "4008");
     assert!(call.answered(DEADLINE));
     lamp.shows(Light::Rings, DEADLINE).expect("the offer shows");
-    // Other programs show colleagues in a list.
+    // Some clients use the presence package for their contact list.
     for (extension, basic) in [("1001", "open"), ("1002", "closed")] {
         let mut list = self::lamp(&cluster, "1006", server);
         assert_eq!(list.subscribe(extension, "presence", 600).status(), Some(200));
@@ -122,7 +121,7 @@ fn lamps_show_offers_of_queues_and_forget_lost_phones() {
         let told = list.wait(0, DEADLINE, |report| report.body.contains(&basic));
         assert!(told.is_some(), "{extension}: {:?}", list.reports());
     }
-    // The phone has restarted, and knows nothing of its subscription.
+    // Simulates a phone that has rebooted and lost its subscription.
     lamp.answer_with(481);
     call.hang_up();
     lamp.shows(Light::Free, DEADLINE).expect("it is told once more");
@@ -160,7 +159,7 @@ fn lamps_are_right_soon_after_a_node_dies() {
     call.hang_up();
     lamp.shows(Light::Free, DEADLINE).expect("the lamp goes out");
 
-    // The phone renews with the same dialog, and the lamp works on.
+    // The subscription can still be refreshed within the same dialog.
     assert_eq!(lamp.renew(600).status(), Some(200));
     let call = caller.call(safe, "1004");
     lamp.shows(Light::Rings, DEADLINE).expect("it blinks again");

@@ -1,5 +1,5 @@
-//! Names on the displays of phones: of colleagues and customers, also after a transfer, and none
-//! beyond a trunk.
+//! Caller and connected party names for extensions and customers, including after a transfer. Names are never sent over
+//! a trunk.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ fn phone(cluster: &Cluster, user: &str) -> Phone {
     phone
 }
 
-/// A header of the message with which the other end set up the call, up to the host.
+/// A header of the peer's INVITE or answer, truncated before the host.
 fn told(call: &Call, name: &str) -> String {
     let message = call.peer_message();
     let value = message.header(name).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Outside numbers that ring with desk phones, answer confirmation, distinctive ring and queue pickup, over SIP.
+//! Follow-me to external numbers, answer confirmation, distinctive ring and queue pickup, over SIP.
 
 use std::time::Duration;
 
@@ -61,7 +61,7 @@ impl Office {
         Self { cluster, caller, desk, carrier }
     }
 
-    /// The call at the caller, the desk and the mobile.
+    /// Places a call and returns the caller's, the desk phone's and the mobile's legs.
     fn call(&self, to: &str) -> [Call; 3] {
         let (at_desk, earlier) = (self.desk.calls().len(), self.carrier.calls().len());
         let call = self.caller.call(self.cluster.service(0), to);

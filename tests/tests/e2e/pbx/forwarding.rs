@@ -1,4 +1,4 @@
-//! Reaching somebody: forwards, do not disturb, ring groups, and calls that a program begins.
+//! Call forwarding, DND, ring groups and click-to-call.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ pub(crate) fn phone(cluster: &Cluster, user: &str, tone_hz: u32) -> Phone {
     phone
 }
 
-/// Dials a feature code and waits until the exchange has confirmed it.
+/// Dials a feature code and waits for the confirmation tone and hang-up.
 pub(crate) fn dials(cluster: &Cluster, phone: &Phone, code: &str) {
     let call = phone.call(cluster.service(0), code);
     assert!(call.answered(DEADLINE), "{code}: {:?}", call.view());
@@ -32,13 +32,12 @@ pub(crate) fn done(cluster: &Cluster, words: &[&str]) -> String {
     out
 }
 
-/// Two phones hear each other.
 pub(crate) fn talk(caller: &Call, called: &Call, [caller_hz, called_hz]: [u32; 2]) {
     hears(caller, called_hz, "the caller");
     hears(called, caller_hz, "the called");
 }
 
-/// The record of the only call between these numbers.
+/// Waits for the CDR of the only call between these numbers.
 fn record(cluster: &Cluster, from: &str, to: &str) -> Value {
     eventually(DEADLINE, "the call has a record", || {
         let records = cluster.any_api().cdrs()?;
@@ -79,7 +78,7 @@ fn forwards_set_at_a_phone_outlive_the_node_that_took_them() {
     let forwarded = forwarded.expect("a phone rang");
     assert_eq!(forwarded["forwarded_by"], serde_json::json!(["1004"]));
 
-    // By command: busy callers go elsewhere, and nobody is disturbed.
+    // Set forward-on-busy and DND through the CLI.
     let busy = ["extension", "forward", "1004", "--none", "--busy", "1005"];
     done(&cluster, &busy);
     done(&cluster, &["extension", "dnd", "1004", "on"]);
@@ -98,7 +97,7 @@ fn forwards_set_at_a_phone_outlive_the_node_that_took_them() {
     assert_eq!(code, 1, "{err}");
 }
 
-/// The common site with the group `office` at 600: 1004 and 1005 in turn, then the queue.
+/// Adds the ring group `office` at 600 to the basic site: 1004 and 1005 in sequence, then the queue.
 fn with_group(site: &std::path::Path) {
     let path = site.join("basic.toml");
     let text = std::fs::read_to_string(&path).expect("the site");

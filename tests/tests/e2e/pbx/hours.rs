@@ -1,6 +1,5 @@
-//! Opening hours with a real phone. A number that was closed by hand tells its callers so and
-//! hangs up, until it is opened again. Others open and close by the week and the holidays of a
-//! site.
+//! Opening hours over SIP. A manually closed number plays an announcement and hangs up until it is reopened. Otherwise
+//! numbers follow the site's weekly schedule and holidays.
 
 use std::net::IpAddr;
 use std::path::Path;
@@ -41,7 +40,7 @@ fn a_closed_number_says_so_and_hangs_up_until_it_opens_again() {
     assert_eq!(closing.0, 0, "{closing:?}");
     let shown = state("closed");
     assert_eq!(shown["overridden_until_at"], shown["next_change_at"]);
-    // Both times are by the clock of the site: the one asked for, and the one told.
+    // Both the requested and the reported time are in the site's time zone.
     for (at, told) in [
         (&[][..], ["+08\n", "office: closed"]),
         (&["--at", "2040-01-02T09:00"], ["2040-01-02 09:00:00+08\n", "office: open"]),
@@ -83,7 +82,7 @@ fn a_closed_number_says_so_and_hangs_up_until_it_opens_again() {
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
-/// The time zone of the site is eight hours ahead of UTC, without summer time.
+/// The site's time zone is UTC+8, without DST.
 const ZONE_S: u64 = 8 * 3_600;
 const DAY_S: u64 = 86_400;
 const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
@@ -91,12 +90,12 @@ const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
 /// The next Thursday, 09:00:00 in Shanghai, at which most of these tests begin.
 fn thursday() -> Moment {
     let tomorrow = Moment::real().s / DAY_S + 1;
-    // The first of January 1970 was a Thursday.
+    // 1970-01-01 was a Thursday.
     let days = tomorrow.div_ceil(7) * 7;
     Moment { s: days * DAY_S + 3_600 }
 }
 
-/// The local time of the site.
+/// Converts to the site's local time.
 fn local(moment: Moment) -> Moment {
     moment.plus(ZONE_S)
 }
@@ -128,7 +127,7 @@ fn shown(cluster: &Cluster, name: &str) -> Option<Value> {
     hours.into_iter().find(|one| one["name"] == name)
 }
 
-/// The hours of a future day.
+/// The opening hours on `date`.
 fn day(cluster: &Cluster, date: &str) -> Value {
     let arguments = ["--output", "json", "hours", "show", "office", "--date", date];
     let (code, out, err) = cluster.command(&arguments);
@@ -136,8 +135,7 @@ fn day(cluster: &Cluster, date: &str) -> Value {
     serde_json::from_str(&out).expect("valid JSON")
 }
 
-/// The phone's first call is told that the number is closed and is then hung up; the record
-/// says the same.
+/// Asserts that the phone's first call gets the closed announcement and is disconnected, and that its CDR agrees.
 fn is_refused(cluster: &Cluster, phone: &Phone, at: usize, number: &str) {
     let call = phone.call(cluster.service(at), number);
     assert!(call.answered(DEADLINE), "{:?}", call.view());
@@ -157,7 +155,7 @@ fn records(api: &Api, from: &str) -> Vec<Value> {
     rows.filter(|row| row["from"] == from).collect()
 }
 
-/// The caller waits in the queue and hears music.
+/// Calls `number` and waits for music on hold.
 fn waits(cluster: &Cluster, phone: &Phone, at: usize, number: &str) -> strowger_tests::phone::Call {
     let call = phone.call(cluster.service(at), number);
     assert!(call.answered(DEADLINE), "{:?}", call.view());
@@ -170,7 +168,7 @@ fn waits(cluster: &Cluster, phone: &Phone, at: usize, number: &str) -> strowger_
 fn hours_open_and_close_on_time_though_the_leader_dies() {
     let mut clock = None;
     let mut cluster = Cluster::start_in("basic.toml", |folder| {
-        // Some seconds for the nodes to start, and some for the steps before the minute.
+        // Leaves time for node startup and the steps before the minute boundary.
         let own = Clock::showing(folder, Moment { s: thursday().s - 30 });
         let environment = own.environment().to_vec();
         clock = Some(own);
@@ -238,7 +236,8 @@ fn holiday_is_kept_by_cluster_that_was_off_until_then() {
         environment
     });
     let clock = clock.expect("made while starting");
-    // Hours are worked out 15 days ahead. The week before would say "open".
+    // Hours are precomputed 15 days ahead, so this holiday is beyond the horizon. The same weekday a week earlier is
+    // open.
     let far = thursday.plus(20 * DAY_S);
     let date = local(far).date();
     let holiday = format!("[[holiday]]\nhours = \"office\"\ndate = \"{date}\"\nopen = \"\"\n");

@@ -1,4 +1,4 @@
-//! Night mode, parking lots, dial patterns, the echo test and a moderated, recorded room on a real cluster.
+//! Night mode, parking lots, dial patterns, the echo test and a moderated, recorded conference on a real cluster.
 
 use strowger_tests::cluster::{Cluster, MUSIC_HZ};
 use strowger_tests::phone::Login;

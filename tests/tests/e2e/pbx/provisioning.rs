@@ -1,5 +1,5 @@
-//! A phone that sets itself up: added by a command, it fetches its settings from any node, gets its
-//! password once, and registers with it.
+//! Auto-provisioning: a phone added through the CLI fetches its configuration from any node, receives its password
+//! once, and registers with it.
 
 use std::fs::OpenOptions;
 use std::io::{Read, Write};
@@ -10,7 +10,7 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::{Login, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
 
-/// Where phones fetch their settings unless the node file says otherwise.
+/// The default provisioning port.
 const PORT: u16 = 8088;
 const FILE: &str = "/001565abcdef.cfg";
 
@@ -18,8 +18,8 @@ fn local(last: u8) -> IpAddr {
     IpAddr::from([127, 0, 0, last])
 }
 
-/// Fetches a file from a service address, as a device at `from`. The status and the file; `None` if
-/// nobody answers.
+/// Fetches a file from a service address as a device at `from`. Returns the status and body, or `None` if there is no
+/// response.
 fn fetch(from: IpAddr, service: SocketAddr, path: &str) -> Option<(u16, String)> {
     let socket = Socket::new(Domain::IPV4, Type::STREAM, None).expect("a socket");
     let source = SocketAddr::new(from, 0);
@@ -37,7 +37,7 @@ fn fetch(from: IpAddr, service: SocketAddr, path: &str) -> Option<(u16, String)>
     Some((status, file.to_owned()))
 }
 
-/// A setting of a Yealink phone.
+/// Looks up a key in a Yealink configuration file.
 fn setting<'f>(file: &'f str, key: &str) -> Option<&'f str> {
     let mut settings = file.lines().filter_map(|line| line.split_once(" = "));
     settings.find(|(name, _)| *name == key).map(|(_, value)| value)

@@ -1,4 +1,4 @@
-//! A receptionist's day, with baresip phones and Asterisk as the carrier. It is judged by what the phones receive.
+//! Reception workflows with baresip phones and Asterisk as the carrier, verified by what the phones receive.
 
 mod office;
 
@@ -40,7 +40,7 @@ fn day(kills: bool) {
     ];
     let mut failed = 0;
     for scene in scenes {
-        // One failure must not hide those of later scenes.
+        // One failure must not hide those of later scenarios.
         if catch_unwind(AssertUnwindSafe(|| scene(&mut office))).is_err() {
             failed += 1;
             for person in office.people() {
@@ -128,7 +128,7 @@ fn parking(office: &mut Office) {
     office.colleague.is_released();
 }
 
-/// The caller is transferred to a shared box, returns with 0, and leaves a message the second time.
+/// The caller is transferred to a shared mailbox, returns to the operator with 0, and leaves a message the second time.
 fn voicemail(office: &mut Office) {
     let transfer = |office: &mut Office| {
         office.reception.transfer("*1002");
@@ -144,7 +144,7 @@ fn voicemail(office: &mut Office) {
     office.customer.talks_to(&office.reception);
     transfer(office);
     office.customer.press("#");
-    // Pauses tell the message from a steady hum, which would be discarded.
+    // Pauses distinguish the message from a steady hum, which would be discarded.
     for _ in 0..4 {
         std::thread::sleep(Duration::from_secs(1));
         office.customer.command("mute", "");

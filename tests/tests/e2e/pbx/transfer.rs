@@ -1,5 +1,5 @@
-//! The transfer button of a real phone: the other party is connected with the colleague, and the talk goes
-//! on when nobody can be reached there.
+//! Blind transfer from a real phone: the caller is connected to the target, and the original call resumes if the target
+//! is unreachable.
 
 use std::net::SocketAddr;
 
@@ -7,8 +7,7 @@ use strowger_tests::baresip::{Account, Baresip};
 use strowger_tests::cluster::Cluster;
 use strowger_tests::poll::{DEADLINE, eventually};
 
-/// The transfers in the record of the call from this phone: by whom, to which number, and the
-/// status of each.
+/// The transferor, target and status of each transfer in the CDR of the call from `from`.
 fn transfers(cluster: &Cluster, from: &str) -> Vec<(String, String, u64)> {
     let record = eventually(DEADLINE, "the call has a record", || {
         let records = cluster.any_api().cdrs()?;
@@ -59,7 +58,7 @@ fn baresip_passes_its_caller_on() {
     caller.dial(&format!("sip:1004@{}", server.ip()));
     assert!(called.wait_for("CALL_ESTABLISHED", DEADLINE));
     eventually(DEADLINE, "the two talk", || (caller.tenths_of(620) >= 5 && called.tenths_of(440) >= 5).then_some(()));
-    // Nobody is registered at 1006. baresip hangs up when it is told so, and its caller comes back.
+    // 1006 is not registered, so the transfer fails and the original call resumes.
     called.command("transfer", &format!("sip:1006@{}", server.ip()));
     assert!(called.wait_for("TRANSFER_FAILED", DEADLINE), "{:?}", called.events());
     let before = caller.tenths_of(620);

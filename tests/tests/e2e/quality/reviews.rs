@@ -1,4 +1,4 @@
-//! Quality reviews from outside: a conversation through the CLI, and a recorded call in the browser.
+//! Quality reviews end to end: a conversation through the CLI, and a recorded call in the browser.
 
 use std::fs;
 

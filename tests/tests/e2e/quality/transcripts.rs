@@ -45,7 +45,7 @@ silence_s = 1
 turns = [{ play = "PROMPT" }]
 "#;
 
-/// Agent a2 is recorded, and a1 is the trainee, whose phone is returned.
+/// Starts a cluster and returns the phone of the trainee, a1. Agent a2's calls are recorded.
 fn centre(nodes: u8, prompt: &str) -> (Cluster, Phone) {
     let cluster = Cluster::sized_with(nodes, "basic.toml", |folder| {
         let path = folder.join("basic.toml");
@@ -65,7 +65,7 @@ fn run(cluster: &Cluster, words: &str) -> String {
     output
 }
 
-/// An engine that tells the speakers by their tones.
+/// A mock speech-to-text engine that identifies speakers by their tones.
 fn serve_engine() {
     let listener = TcpListener::bind("127.0.0.87:8178").expect("the port is free");
     std::thread::spawn(move || listener.incoming().try_for_each(|stream| respond(&stream?)));

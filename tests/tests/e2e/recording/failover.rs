@@ -1,5 +1,5 @@
-//! Calls are recorded, the node that carries them is killed, and there is one playable file of each, with the
-//! two parties on a channel each. If a node is lost for good, another one gets a copy of its recordings.
+//! Recording across failover: each call yields one playable file with one channel per party. If a node is permanently
+//! lost, its recordings are re-replicated.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -16,14 +16,14 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::talks::Talks;
 use strowger_tests::tone::{self, RATE};
 
-/// Nodes make copies within this time: they begin some seconds after the end of a call, and are slow.
+/// Replication starts a few seconds after a call ends, and is slow.
 const COPIED: Duration = Duration::from_secs(120);
-/// The talk before the kill, and after it.
+/// Talk time before the kill, and again after it.
 const TALK: Duration = Duration::from_secs(3);
 const CUSTOMER_HZ: u32 = 440;
 const AGENT_HZ: u32 = 700;
 
-/// Lets the queue record its calls.
+/// Enables recording on the queue.
 pub fn records(folder: &Path) {
     let file = folder.join("basic.toml");
     let text = std::fs::read_to_string(&file).expect("it was copied there");
@@ -38,18 +38,18 @@ pub fn held_by(cluster: &Cluster, node: u64) -> SocketAddr {
     *held.find(|address| cluster.holder(**address) == node).expect("every node holds an address")
 }
 
-/// A customer and an agent who hear each other.
+/// A connected call between a customer and an agent.
 pub struct Talk {
     agent: Phone,
     _customer: Phone,
-    /// The customer's end.
+    /// The customer's leg.
     call: Call,
-    /// The agent's end.
+    /// The agent's leg.
     offer: Call,
 }
 
 impl Talk {
-    /// The customer calls at one address, and the agent is registered at the other one.
+    /// The customer calls `call_address`; the agent registers at `registrar`.
     pub fn begin(cluster: &Cluster, called: SocketAddr, registered: SocketAddr) -> Self {
         let agent = Phone::new(IpAddr::from([127, 0, 0, 81]), "1001", &cluster.password("1001"), AGENT_HZ);
         assert_eq!(agent.register(registered, 600), Some(200));
@@ -65,7 +65,7 @@ impl Talk {
         Self { agent, _customer: customer, call, offer }
     }
 
-    /// Checks that both still hear each other.
+    /// Asserts that audio still flows in both directions.
     pub fn assert_audio(&self) {
         for (end, hz) in [(&self.call, AGENT_HZ), (&self.offer, CUSTOMER_HZ)] {
             end.audio().reset();
@@ -73,7 +73,7 @@ impl Talk {
         }
     }
 
-    /// The customer hangs up. Returns the recording that the record names.
+    /// Hangs up as the customer and returns the recording ID from the CDR.
     pub fn end(&self, cluster: &Cluster) -> String {
         self.call.hang_up();
         self.offer.ended(DEADLINE).expect("the agent is told");
@@ -85,14 +85,14 @@ impl Talk {
     }
 }
 
-/// A recording, as the interface shows it.
+/// Fetches a recording's metadata from the API.
 pub fn shown(cluster: &Cluster, id: &str) -> Option<Value> {
     let answer = cluster.any_api().get(&format!("/v1/recordings/{id}"));
     let answer = answer.ok().filter(|answer| answer.status == 200)?;
     Some(answer.json)
 }
 
-/// Writes a recording into a WAV file.
+/// Exports a recording as a WAV file.
 fn export(cluster: &Cluster, id: &str) -> PathBuf {
     let file = cluster.dir().join("call.wav");
     let path = file.to_str().expect("plain ASCII");
@@ -116,7 +116,7 @@ fn channels(file: &Path) -> [Vec<i16>; 2] {
     [0, 1].map(|number| all.iter().skip(number).step_by(2).copied().collect())
 }
 
-/// The recording is played at a phone from its beginning to its end, in stretches without long pauses.
+/// Plays the recording to a phone and asserts that playback takes about `length`.
 fn is_played(cluster: &Cluster, phone: &Phone, id: &str, lasts: Duration) {
     let before = phone.calls().len();
     let (code, _, err) = cluster.command(&["recording", "play", id, "--at", "1001"]);
@@ -161,7 +161,7 @@ fn a_recorded_call_outlives_its_node_in_one_file() {
         ),
         "fast resume takes recorded calls"
     );
-    // The last sound is written a moment after the end of the call.
+    // The last audio is written shortly after the call ends.
     std::thread::sleep(Duration::from_secs(1));
     let shown = shown(&cluster, &id).expect("a node answers");
     let gaps = shown["gaps"].as_array().expect("a list");
@@ -177,7 +177,7 @@ fn a_recorded_call_outlives_its_node_in_one_file() {
     let channels = channels(&file);
     for (sound, [own, other]) in channels.iter().zip([[CUSTOMER_HZ, AGENT_HZ], [AGENT_HZ, CUSTOMER_HZ]]) {
         let parts = |hz: u32| tone::stretches_with(sound, RATE, hz);
-        // Six seconds of talk, without the two that may be lost.
+        // Six seconds of talk time, less the two that may be lost.
         assert!(parts(own) >= 35, "{} of {own} Hz", parts(own));
         assert_eq!(parts(other), 0, "{other} Hz is on the wrong channel");
         let (before, after) = sound.split_at(sound.len() / 2);
@@ -225,7 +225,7 @@ fn a_pause_before_or_during_a_failover_stays_unrecorded() {
         control(&cluster, "resume");
         std::thread::sleep(TALK);
         let id = talk.end(&cluster);
-        // Recording starts somewhat before `began`.
+        // Recording begins slightly before `started`.
         let limit = (began.elapsed() + TALK / 2).saturating_sub(pause);
         let [customer, _] = channels(&export(&cluster, &id));
         let recorded_ms = 100 * tone::stretches_with(&customer, RATE, CUSTOMER_HZ) as u128;
@@ -233,7 +233,7 @@ fn a_pause_before_or_during_a_failover_stays_unrecorded() {
     }
 }
 
-/// The file of a recording on the disk of a node.
+/// The path of a recording on a node's disk.
 pub fn stored(cluster: &Cluster, node: u64, id: &str) -> Option<PathBuf> {
     let folder = cluster.dir().join(format!("n{node}/data/recordings"));
     let folders = std::fs::read_dir(folder).ok()?.flatten();
@@ -267,7 +267,7 @@ fn a_new_copy_is_made_when_a_node_is_removed() {
         (is_there && copies(&cluster) == Some(2)).then_some(())
     });
 
-    // Only the new copy is left.
+    // Leave only the new replica.
     let old = stored(&cluster, *left, &id).expect("it was there");
     std::fs::remove_file(old).expect("the test owns it");
     let again = std::fs::read(export(&cluster, &id)).expect("just written");
@@ -278,12 +278,11 @@ fn a_new_copy_is_made_when_a_node_is_removed() {
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
-/// Calls of the demonstration.
+/// Concurrent calls in the load test.
 const CALLS: usize = 200;
-/// The first of the numbers that are called.
 const FIRST: usize = 5_001;
 
-/// Adds a number for each extension of the device, and has its calls recorded.
+/// Adds a recorded number for each extension of the answering device.
 fn records_the_device(folder: &Path) {
     let file = folder.join("takeover.toml");
     let mut text = std::fs::read_to_string(&file).expect("it was copied there");
@@ -295,7 +294,7 @@ fn records_the_device(folder: &Path) {
     std::fs::write(&file, text).expect("the folder is writable");
 }
 
-/// Checks the file of a call, which was on the node that died if `has_moved`. Returns how much is missing.
+/// Verifies a call's recording and returns the duration of the missing audio.
 fn is_complete(cluster: &Cluster, record: &Value, has_moved: bool, outage: Duration) -> Duration {
     let ms = |value: &Value| Duration::from_millis(value.as_u64().expect("a number"));
     let id = record["recordings"][0].as_str().expect("a recording");
@@ -325,11 +324,11 @@ fn two_hundred_recorded_calls_outlive_a_kill() {
     let mut cluster = Cluster::start_with("takeover.toml", records_the_device);
     let victim = cluster.leader();
     let (one, other) = (victim % 3 + 1, (victim + 1) % 3 + 1);
-    // Half of the calls are on the node that dies.
+    // Half of the calls are on the victim.
     let servers = [victim, one, victim, other].map(|node| held_by(&cluster, node));
     let device = "127.0.0.60:6060".parse().expect("an address");
     let device = Phone::at(device, "all", "", AGENT_HZ);
-    // The demo trusts this address, so one source may send more than a phone would.
+    // The demo trusts this address, so the per-source rate limit does not apply.
     let trusted = IpAddr::from([127, 0, 0, 1]);
     let caller = |user: &str| Phone::new(trusted, user, &cluster.password(user), CUSTOMER_HZ);
     let callers = ["1001", "1002", "1003"].map(caller);

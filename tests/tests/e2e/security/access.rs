@@ -1,4 +1,4 @@
-//! Access tokens over a whole cluster: made at one node, valid at all, revoked at all.
+//! Access tokens are cluster-wide: created on one node, valid on all, revoked on all.
 
 use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;

@@ -1,4 +1,4 @@
-//! Strangers, password guessers, eavesdroppers, and callers who hide their number.
+//! Unauthenticated callers, password guessing, digest replay and withheld caller ID.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -12,12 +12,12 @@ use strowger_tests::phone::{Phase, Phone};
 use strowger_tests::poll::{DEADLINE, eventually};
 
 const RESEND: Duration = Duration::from_millis(500);
-/// All nodes hold a source back after this time, or let it in again.
+/// A ban, or its removal, reaches all nodes within this time.
 const TOLD_MAX: Duration = Duration::from_secs(1);
-/// A node on the same machine answers within this time.
+/// A node on the same host responds within this time.
 const ANSWER: Duration = Duration::from_millis(200);
 
-/// A sender with an address of its own, who writes any messages.
+/// A raw SIP client with its own source address.
 struct Writer {
     socket: UdpSocket,
     serial: Cell<u32>,
@@ -55,7 +55,7 @@ impl Writer {
         request
     }
 
-    /// Sends a request. Returns the final response of `server`, after acknowledging it.
+    /// Sends a request and returns the final response, acknowledging it if the request is an INVITE.
     fn ask(&self, server: SocketAddr, request: &Message) -> Message {
         let until = Instant::now() + DEADLINE;
         let (call_id, mut sent) = (request.call_id(), None::<Instant>);
@@ -85,7 +85,7 @@ impl Writer {
         self.ask(server, request).status().unwrap_or_default()
     }
 
-    /// Logs in as an extension. Returns the final status.
+    /// Registers as an extension with digest authentication. Returns the final status.
     fn log_in(&self, server: SocketAddr, account: (&str, &str)) -> u16 {
         let uri = format!("sip:{}", server.ip());
         let from = format!("sip:{}@{}", account.0, server.ip());
@@ -112,13 +112,13 @@ impl Writer {
     }
 }
 
-/// The value of Authorization that answers the challenge in `challenged`.
+/// The Authorization header value for the challenge in `challenged`.
 fn answer_to(challenged: &Message, request: (&str, &str), account: (&str, &str)) -> String {
     let challenge = challenged.header("WWW-Authenticate").expect("a challenge");
     authorization(challenge, &[Algorithm::Md5], request, account).expect("it asks for MD5")
 }
 
-/// The same, as a phone of RFC 2069 answers it.
+/// Like [`digest_response`], but without `qop` (RFC 2069).
 fn plain_answer_to(challenged: &Message, request: (&str, &str), account: (&str, &str)) -> String {
     let challenge = challenged.header("WWW-Authenticate").expect("a challenge");
     let challenge = challenge.replace("qop=", "old=");
@@ -138,7 +138,7 @@ fn wait_listed(cluster: &Cluster, source: &str, is_listed: bool) {
     });
 }
 
-/// Waits until all nodes have the same site.
+/// Waits until all nodes have the same site version.
 fn wait_for_site(cluster: &Cluster) {
     eventually(DEADLINE, "all nodes have the new passwords", || {
         let version = |api: &Api| api.get("/v1/site").ok()?.json["version"].as_u64();
@@ -148,9 +148,9 @@ fn wait_for_site(cluster: &Cluster) {
     });
 }
 
-/// How many of these servers answer somebody at 127.0.3.`last` whom they do not know.
+/// Counts the servers that respond to an unauthenticated OPTIONS from 127.0.3.`octet`.
 fn answering(last: u8, servers: &[SocketAddr]) -> usize {
-    // At a new port, so that no late answer counts.
+    // Use a fresh port, so that late responses are not counted.
     let writer = Writer::at(last);
     for server in servers {
         let uri = format!("sip:{}", server.ip());
@@ -167,8 +167,8 @@ fn answering(last: u8, servers: &[SocketAddr]) -> usize {
     heard.len()
 }
 
-/// A source that has guessed at one node is held back by the others, until a command lets it in again. One that is
-/// banned by command is heard by no node.
+/// A source that guessed passwords on one node is blocked on the others until the ban is lifted. A manually banned
+/// source gets no response from any node.
 fn is_held_back_everywhere(cluster: &Cluster, guesser: &Writer, elsewhere: SocketAddr) {
     let (source, password) = (guesser.local().ip().to_string(), cluster.password("1001"));
     wait_listed(cluster, &source, true);
@@ -200,8 +200,7 @@ fn is_held_back_everywhere(cluster: &Cluster, guesser: &Writer, elsewhere: Socke
     }
 }
 
-/// One password is tried for many accounts. From then on, only extensions that have a phone at that address log in
-/// there.
+/// After a password spray, only extensions already registered from that address can authenticate there.
 fn tries_all_accounts(cluster: &Cluster, server: SocketAddr) {
     let guesser = Writer::at(5);
     let at = guesser.local().ip();
@@ -219,8 +218,8 @@ fn tries_all_accounts(cluster: &Cluster, server: SocketAddr) {
     }
 }
 
-/// The passwords of an office were changed, and its phones go on with the old ones. That holds nobody back there, and
-/// the first phone with its new password logs in.
+/// An office's phones keep retrying their old passwords after a change. That bans nothing, and the first phone with its
+/// new password registers.
 fn tries_old_passwords(cluster: &Cluster, server: SocketAddr) {
     let file = cluster.site_folder().join("office.csv");
     let name = file.display().to_string();
@@ -236,7 +235,7 @@ fn tries_old_passwords(cluster: &Cluster, server: SocketAddr) {
         let (account, old) = (n.to_string(), format!("old-{n}"));
         assert_eq!(office.log_in(server, (&account, &old)), 401);
     }
-    // When this one is listed, all nodes know what was noticed before.
+    // Once this ban is listed, all nodes have also learnt of any earlier one.
     let guesser = Writer::at(7);
     for n in 0..5 {
         let guess = format!("guess {n}");
@@ -247,7 +246,7 @@ fn tries_old_passwords(cluster: &Cluster, server: SocketAddr) {
     assert_eq!(office.log_in(server, ("30020", "new-30020")), 200);
 }
 
-/// Each node has opened the old password, and must not go on using it.
+/// Each node has already decrypted the old password, and must stop accepting it.
 #[test]
 fn changed_password_holds_at_nodes_that_knew_the_old_one() {
     let cluster = Cluster::start("basic.toml");
@@ -259,7 +258,7 @@ fn changed_password_holds_at_nodes_that_knew_the_old_one() {
         assert_eq!(code, 0, "{err}");
         wait_for_site(&cluster);
         for server in cluster.sip().iter().copied() {
-            // The version of the site is seen a moment before its passwords.
+            // The site version becomes visible slightly before its passwords.
             eventually(DEADLINE, "the node has the password", || {
                 (writer.log_in(server, ("30001", word)) == 200).then_some(())
             });
@@ -276,7 +275,7 @@ fn repeated_register_gets_the_same_challenge_and_counts_once() {
     let (server, writer) = (cluster.service(0), Writer::at(1));
     let (uri, from) = (format!("sip:{}", server.ip()), format!("sip:1001@{}", server.ip()));
     let request = writer.request("REGISTER", &uri, &from);
-    // So many requests without an answer are told in the log. Repetitions are not.
+    // Four unanswered challenges are logged, but retransmissions do not count.
     let challenges = [(); 4].map(|()| writer.ask(server, &request));
     for _ in 0..4 {
         let other = format!("sip:1002@{}", server.ip());
@@ -327,7 +326,7 @@ fn accounts_stay_secret_and_digest_answers_count_once() {
     let mut elsewhere = elsewhere.filter(|&address| cluster.holder(address) != cluster.holder(server));
     let elsewhere = elsewhere.next().expect("three nodes share six addresses");
     let uri = format!("sip:7777@{ip}");
-    // As SIPp writes it: only the server, without a user.
+    // Like SIPp, use a digest URI without a user part.
     let alone = format!("sip:{ip}");
     for old in [false, true] {
         let first = writer.ask(server, &writer.request("INVITE", &uri, &from));
@@ -341,7 +340,7 @@ fn accounts_stay_secret_and_digest_answers_count_once() {
             let request = by.request(method, &uri, &from);
             by.status(to, &request.with("Authorization", value.clone()))
         };
-        // An eavesdropper at another address sends the same answer first.
+        // An eavesdropper at another address replays the digest response first.
         assert_eq!(sent_again(&Writer::at(2), server, "INVITE", "7777"), 401);
         assert_eq!(sent_again(&writer, elsewhere, "INVITE", "7777"), 401);
         assert_eq!(sent_again(&writer, server, "REGISTER", "7777"), 401);
@@ -386,13 +385,13 @@ fn accounts_stay_secret_and_digest_answers_count_once() {
 
 #[test]
 fn carrier_gets_through_among_calls_forged_in_its_name() {
-    // With 200 pairs of ports, a trunk of 30 channels has 50 places for calls without ACK.
+    // With 200 port pairs, a 30-channel trunk has 50 slots for unacknowledged calls.
     let cluster = Cluster::sized_in(1, "forged.toml", |_| vec![("STROWGER__LISTEN__RTP".into(), "20000-20399".into())]);
     let server = cluster.service(0);
     let (forger, carrier) = (Writer::at(50), Writer::at(50));
     let uri = format!("sip:4008@{}", server.ip());
     let call = |writer: &Writer| writer.request("INVITE", &uri, "sip:+4930123456@carrier.invalid");
-    // Twenty calls a second would have a hundred places if each waited five seconds for its ACK.
+    // Twenty calls a second would fill a hundred slots if each waited five seconds for its ACK.
     let forge_for_a_second = || {
         for _ in 0..20 {
             let sent = forger.socket.send_to(&call(&forger).bytes(), server);

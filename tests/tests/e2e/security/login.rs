@@ -44,7 +44,7 @@ impl Visitor {
         response.map(|mut body| body.read_json().unwrap_or_default())
     }
 
-    /// Sends a request such as `GET /v1/session` as a page would.
+    /// Sends a request such as `GET /v1/session` with the headers of a same-origin browser request.
     fn call(&mut self, base: &str, request: &str, body: Value) -> Value {
         let (method, path) = request.split_once(' ').expect("a method and a path");
         let headers = [("origin", base), ("x-requested-with", "strowger"), ("content-type", "application/json")];
@@ -52,7 +52,7 @@ impl Visitor {
         self.send(method, &format!("{base}{path}"), &headers, &body).into_body()
     }
 
-    /// The same, returning the error code or `ok`.
+    /// Like [`Self::call`], but returns the error code or `ok`.
     fn outcome(&mut self, base: &str, request: &str, body: Value) -> String {
         let answer = self.call(base, request, body);
         assert!(!answer.is_null(), "{request} returned no JSON");

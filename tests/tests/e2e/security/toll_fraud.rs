@@ -1,4 +1,4 @@
-//! Somebody has the password of an extension, and calls outside as often as it goes.
+//! Toll fraud: an attacker with an extension's password places as many outbound calls as possible.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -9,21 +9,21 @@ use strowger_tests::phone::{Phase, Phone, Policy};
 use strowger_tests::poll::{DEADLINE, eventually};
 use strowger_tests::sipp::{Running, Sipp, authentication};
 
-/// Calls outside that the extension may have at once, and begin within an hour.
+/// The extension's limits on outbound calls: concurrent, and per hour.
 const AT_ONCE: usize = 2;
 const PER_HOUR: usize = 20;
-/// Each node gets so many calls a second: together far more than ten times what the limits let out.
+/// Calls per second per node. The total is well over ten times what the limits allow.
 const RATE: u32 = 7;
 const LOAD: Duration = Duration::from_secs(35);
 const TALK: Duration = Duration::from_millis(1_500);
-/// After this time somebody is told.
+/// An alarm must be raised within this time.
 const TOLD_MAX: Duration = Duration::from_secs(5);
 
 fn address(text: &str) -> SocketAddr {
     text.parse().expect("an address")
 }
 
-/// The thief at one node.
+/// Starts the attacker's SIPp load against one node.
 fn thief(cluster: &Cluster, node: u64) -> Running {
     let mut held = cluster.sip().iter();
     let server = held.find(|server| cluster.holder(**server) == node);
@@ -41,7 +41,7 @@ fn thief(cluster: &Cluster, node: u64) -> Running {
         .start()
 }
 
-/// A call as the far end saw it. Times are seconds.
+/// A call as logged by the far end. Times are in seconds.
 #[derive(Clone, Copy, Default)]
 struct Seen {
     acknowledged: Option<f64>,
@@ -56,7 +56,7 @@ impl Seen {
     }
 }
 
-/// All calls that have reached the far end, by its own log of messages. Also those that only rang.
+/// Parses every call from the far end's message log, including unanswered ones.
 fn calls(log: &str) -> Vec<Seen> {
     let mut calls = BTreeMap::<&str, Seen>::new();
     for line in log.lines() {
@@ -75,7 +75,7 @@ fn calls(log: &str) -> Vec<Seen> {
     calls.into_values().collect()
 }
 
-/// An exchange whose extensions have these limits.
+/// Starts a cluster whose extensions have these limits.
 fn start(limits: &str) -> Cluster {
     Cluster::start_with("trunk.toml", |folder| {
         let file = folder.join("trunk.toml");
@@ -121,7 +121,7 @@ fn stolen_password_gets_no_call_beyond_the_limits() {
     let began = Instant::now();
     eventually(TOLD_MAX, "an alarm names the extension", || {
         let alarms = cluster.any_api().list("/v1/alarms")?;
-        // Too many calls at once, or too many in an hour: whichever is reached first.
+        // Either the concurrent or the hourly limit, whichever is hit first.
         let told = |one: &&serde_json::Value| one["code"] == "SW0304" || one["code"] == "SW0680";
         let mut alarms = alarms.iter().filter(told);
         alarms.any(|one| one.to_string().contains("1001")).then_some(())
@@ -146,7 +146,7 @@ fn stolen_password_gets_no_call_beyond_the_limits() {
     println!("{} calls have reached the far end, {most:?} talked at once at the most", calls.len());
     assert_eq!(most, Some(AT_ONCE), "never one more at once");
     assert!(calls.len() <= PER_HOUR, "never one more within the hour");
-    // An attempt that was counted may have died with its node before it was sent.
+    // A counted attempt may have been lost with its node before the INVITE was sent.
     assert!(calls.len() >= PER_HOUR - AT_ONCE, "calls go on after the kill");
     let (code, out, err) = cluster.command(&["limit", "show", "1001"]);
     assert_eq!(code, 0, "{err}");

@@ -1,4 +1,4 @@
-//! An operator corrects a site while its phones work: none of them notices.
+//! Site changes do not disrupt registered phones.
 
 use std::net::IpAddr;
 
@@ -6,11 +6,11 @@ use strowger_tests::cluster::Cluster;
 use strowger_tests::phone::Phone;
 use strowger_tests::poll::{DEADLINE, eventually};
 
-/// A trunk whose network holds the phones too.
+/// A trunk whose source network also contains the phones.
 const TRUNK: &str = "\n[[trunk]]\nname = \"telco\"\ndestinations = [\"sip:127.0.0.50:5070\"]\n\
     sources = [\"127.0.0.0/25\"]\nqualify_s = 0\n";
 
-/// Applies the site of `file` with this text. Returns what the command says.
+/// Applies `text` as the site file. Returns the command's stdout.
 fn apply(cluster: &Cluster, text: &str) -> String {
     let file = cluster.site_folder().join("corrected.toml");
     std::fs::write(&file, text).expect("a temporary folder");
@@ -40,7 +40,7 @@ fn phones_log_in_and_call_after_every_correction() {
 
     let out = apply(&cluster, &text);
     assert!(out.contains("registered phones (1001, 1020)"), "{out}");
-    // Another exchange has the same numbers, and no passwords of ours.
+    // Another PBX uses the same extension numbers, without our credentials.
     let far = Phone::new(IpAddr::from([127, 0, 0, 50]), "1003", "none", 620);
     let call = far.call(cluster.service(1), "4008");
     assert!(call.answered(DEADLINE), "{:?}", call.view());

@@ -1,4 +1,4 @@
-//! The reporting database in Debian's PostgreSQL stays exact through failures of nodes and of the server.
+//! The reporting database in Debian's PostgreSQL stays consistent through node and server failures.
 
 use nix::sys::signal::Signal;
 use serde_json::json;
@@ -11,7 +11,7 @@ const NAMES: &str = "SET ROLE bi; SELECT string_agg(name, ' ' ORDER BY name) FRO
 const DASHBOARD: &str = "CREATE VIEW public.names WITH (security_invoker) AS SELECT name FROM strowger.customers;
     GRANT USAGE ON SCHEMA strowger TO bi; GRANT SELECT ON strowger.customers, public.names TO bi;";
 
-/// Starts a server that requires TLS and a password of the nodes, and returns their settings.
+/// Starts a server that requires TLS and a password, and returns the node settings for it.
 fn start_server(server: &mut Databases) -> Vec<(String, String)> {
     let tls = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).expect("a certificate");
     server.configure("server.crt", &tls.cert.pem());

@@ -39,7 +39,7 @@ fn cli(cluster: &Cluster, line: &str) -> String {
     out.trim().to_owned()
 }
 
-/// A cluster that has had one abandoned, one recorded and one outbound call.
+/// Starts a cluster and places one abandoned, one recorded and one outbound call.
 fn after_three_calls() -> Cluster {
     let cluster = Cluster::start_with("customers.toml", extend_site);
     let (api, server) = (cluster.api(1), cluster.service(1));

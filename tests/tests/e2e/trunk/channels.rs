@@ -1,5 +1,4 @@
-//! A trunk with sixty channels under ten times its load, while a node dies: never more than
-//! sixty calls, here and at the far end.
+//! A 60-channel trunk under tenfold overload and a node failure never exceeds 60 calls, locally or at the far end.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -11,14 +10,14 @@ use strowger_tests::poll::{DEADLINE, eventually, within_time};
 use strowger_tests::sipp::{Running, Sipp};
 
 const CHANNELS: u64 = 60;
-/// After this time the channels of calls lost with their node are free again.
+/// Channels of calls lost with their node must be released within this time.
 const RECOVERED: Duration = Duration::from_secs(5);
 
 fn address(text: &str) -> SocketAddr {
     text.parse().expect("an address")
 }
 
-/// The only trunk, as any node that answers shows it.
+/// The only trunk, as reported by any responsive node.
 fn trunk(cluster: &Cluster) -> Option<Value> {
     let answering = cluster.apis().into_iter();
     answering.filter_map(|api| api.list("/v1/trunks")).next()?.into_iter().next()
@@ -28,8 +27,7 @@ fn number(row: &Value, name: &str) -> u64 {
     row[name].as_u64().unwrap_or(u64::MAX)
 }
 
-/// Callers at one service address: `rate` calls per second for as long as `load`. Each call
-/// that gets through lasts `talk`.
+/// Offers `rate` calls per second to one service address for `load`. Each admitted call lasts `talk_time`.
 fn callers(server: SocketAddr, port: u16, rate: u32, talk: Duration, load: Duration) -> Running {
     let seconds = u32::try_from(load.as_secs()).expect("small");
     Sipp::new("trunk_call", SocketAddr::new(address("127.0.0.60:1").ip(), port))
@@ -41,8 +39,8 @@ fn callers(server: SocketAddr, port: u16, rate: u32, talk: Duration, load: Durat
         .start()
 }
 
-/// The highest number of calls at the far end at once, from its own log of messages: each
-/// counts from the INVITE to the BYE, or to the far end's refusal.
+/// Returns the peak concurrency and the total number of calls from the far end's message log. A call counts from its
+/// INVITE until the BYE or the far end's rejection.
 fn peak_at_the_far_end(log: &str) -> (usize, usize) {
     let mut live = BTreeSet::new();
     let (mut peak, mut calls) = (0, 0);
@@ -64,8 +62,8 @@ fn peak_at_the_far_end(log: &str) -> (usize, usize) {
     (peak, calls)
 }
 
-/// Offers ten times the trunk's load through all nodes, and kills one of them. With `takeover`
-/// = `address` its calls go on; with `reinvite` the other nodes end them.
+/// Offers ten times the trunk's capacity through all nodes, and kills one of them. With `takeover = "address"` its
+/// calls survive; with `reinvite` the other nodes end them.
 fn overload_and_kill(takeover: &str, talk: Duration, before: Duration, after: Duration) {
     let mut cluster = Cluster::start_with("trunk.toml", |folder| {
         let path = folder.join("trunk.toml");
@@ -134,8 +132,8 @@ fn overload_and_kill(takeover: &str, talk: Duration, before: Duration, after: Du
     assert!(recovered <= RECOVERED, "{recovered:?}");
     eventually(DEADLINE, "the trunk is full again", || (number(&trunk(&cluster)?, "in_use") == CHANNELS).then_some(()));
 
-    // Callers at the address of the dead node repeat their last words for half a minute. They are not
-    // waited for.
+    // Callers at the dead node's address keep retransmitting for half a minute, so the test does not wait for SIPp to
+    // exit.
     eventually(load + talk + DEADLINE, "every channel is free at the end", || {
         (number(&trunk(&cluster)?, "in_use") == 0).then_some(())
     });

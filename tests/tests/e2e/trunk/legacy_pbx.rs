@@ -1,5 +1,5 @@
-//! An old exchange (Asterisk) with twenty phones, and Strowger beside it. Their operator does what
-//! `docs/operators/legacy-pbx.md` says: the files below are read from that page.
+//! Migration from a legacy PBX (Asterisk) with twenty phones, following `docs/operators/legacy-pbx.md`. The
+//! configuration is read from that page.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
@@ -14,7 +14,7 @@ use strowger_tests::unpacked::Unpacked;
 use crate::failover::reinvite::hears;
 
 const AT_ONCE: Policy = Policy::Answer { after: Duration::ZERO, talk: None };
-/// The addresses on the page, and those that they have here.
+/// Maps the documented addresses to those of the test.
 const PLACES: [(&str, &str); 5] = [
     ("192.0.2.21", "127.0.0.1"),
     ("192.0.2.22", "127.0.0.2"),
@@ -24,14 +24,14 @@ const PLACES: [(&str, &str); 5] = [
 ];
 const OLD: &str = "127.0.0.40";
 
-/// The context `internal` of the old exchange, as it was all the years.
+/// The legacy PBX's original `internal` context.
 const INTERNAL: &str = "[internal]
 exten => _1XXX,1,Dial(PJSIP/${EXTEN},20)
 exten => 4000,1,Answer()
  same => n,Queue(sales)
 exten => _0X.,1,Dial(PJSIP/${EXTEN}@line)
 ";
-/// Its phones and the carrier's line.
+/// The legacy PBX's phones and carrier trunk.
 const ENDPOINTS: &str = "[udp]
 type = transport
 protocol = udp
@@ -62,7 +62,7 @@ member => PJSIP/1006
 member => PJSIP/1007
 ";
 
-/// The blocks of a kind on the page, in order.
+/// The documentation page, with its addresses substituted.
 struct Page(String);
 
 impl Page {
@@ -83,7 +83,7 @@ impl Page {
     }
 }
 
-/// The site file, as its operator edits it.
+/// The site file as edited during the migration.
 struct SiteFile<'c> {
     cluster: &'c Cluster,
     text: String,
@@ -95,7 +95,7 @@ impl SiteFile<'_> {
         self.text += block;
     }
 
-    /// Makes the changes that a block with `-` and `+` shows.
+    /// Applies a `diff` block.
     fn change(&mut self, block: &str) {
         for part in block.split("\n\n") {
             let side = |other: char| {
@@ -129,7 +129,7 @@ fn without_comments(text: &str) -> String {
     text.lines().map(line).collect()
 }
 
-/// The phones: each sends a tone of its own.
+/// Each phone sends a distinct tone.
 fn tone_of(number: u32) -> u32 {
     300 + 40 * (number % 100)
 }
@@ -142,13 +142,13 @@ fn phone(number: u32, password: &str, server: SocketAddr) -> Phone {
     phone
 }
 
-/// Both ends of a call, with the tone that each sends.
+/// Both legs of a call, with the tone that each sends.
 struct Talk {
     ends: [(Call, u32); 2],
 }
 
 impl Talk {
-    /// `from` calls a number, and one of these phones answers.
+    /// `from` calls `number`, and one of `phones` answers.
     fn begin(from: &Phone, server: SocketAddr, number: &str, phones: &[&Phone]) -> Self {
         let before: Vec<usize> = phones.iter().map(|phone| phone.calls().len()).collect();
         let call = from.call(server, number);
@@ -165,13 +165,13 @@ impl Talk {
         talk
     }
 
-    /// True if the old exchange has sent the call to the phone that answered.
+    /// Whether the legacy PBX delivered the call to the answering phone.
     fn is_by_old(&self) -> bool {
         let invite = self.ends[1].0.peer_message();
         invite.header("Via").is_some_and(|via| via.contains(OLD))
     }
 
-    /// Both hear each other now.
+    /// Asserts two-way audio.
     fn goes_on(&self) {
         for (place, (call, _)) in self.ends.iter().enumerate() {
             call.audio().forget();
@@ -189,7 +189,7 @@ impl Talk {
 #[ignore = "make test-long PART=interop"]
 fn numbers_move_from_an_old_exchange_and_back_under_calls() {
     let began = Instant::now();
-    // Before the cluster starts, because its network has no way out.
+    // Fetch packages before the cluster starts, because its network is isolated.
     let Some(package) = Unpacked::new("asterisk") else {
         return;
     };

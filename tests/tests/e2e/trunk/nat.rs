@@ -1,5 +1,4 @@
-//! One public address in front of the exchange: carriers outside know nothing else, phones inside
-//! the service addresses.
+//! The cluster behind NAT: carriers see only the public address, and internal phones see the service addresses.
 
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::sync::Arc;
@@ -15,7 +14,7 @@ use strowger_tests::tone;
 
 /// The RTP ports of the second of six service addresses.
 const SECOND_PART: std::ops::Range<u16> = 21_666..23_332;
-/// The tones of the key 5.
+/// The frequencies of DTMF digit 5.
 const FIVE_HZ: [u32; 2] = [770, 1_336];
 
 fn address(text: &str) -> SocketAddr {
@@ -26,8 +25,8 @@ fn public(port: u16) -> SocketAddr {
     (address("127.0.0.99:0").ip(), port).into()
 }
 
-/// Forwards one port of the public address to a service address, as a router does: the exchange
-/// sees the host of the sender. Ends when dropped.
+/// Forwards one port of the public address to a service address, preserving the sender's IP as a NAT router does. Stops
+/// when dropped.
 struct Forward {
     over: Arc<AtomicBool>,
 }
@@ -46,7 +45,7 @@ impl Forward {
         std::thread::spawn(move || {
             let (mut caller, mut buffer) = (None, vec![0; 65_535]);
             while !stops.load(Ordering::Relaxed) {
-                // A datagram that nobody takes is lost, as on any network.
+                // Send errors are ignored, like packet loss on a real network.
                 if let Ok((length, from)) = outside.recv_from(&mut buffer) {
                     caller = Some(from);
                     let _ = inside.send_to(&buffer[..length], service);
@@ -72,7 +71,7 @@ fn header(message: &Message, name: &str) -> String {
     message.header(name).unwrap_or_default().to_owned()
 }
 
-/// True if the far end has heard these tones together for 100 ms.
+/// Whether the far end has received both tones together for 100 ms.
 fn hears(call: &Call, tones: [u32; 2]) -> bool {
     let samples = call.audio().heard(Duration::from_secs(3));
     let mut parts = samples.windows(800).step_by(160);
@@ -97,7 +96,7 @@ fn carrier_outside_knows_only_the_public_address() {
     let contact = eventually(DEADLINE, "a contact is registered", || telco.contacts().pop());
     assert!(contact.contains("@127.0.0.99:506"), "{contact}");
 
-    // A call from outside, over the first port.
+    // An inbound call through the first port.
     let _router = Forward::start(public(5_060), cluster.service(0), peer.ip());
     let call = far.call(public(5_060), "1001");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
@@ -109,7 +108,7 @@ fn carrier_outside_knows_only_the_public_address() {
     let inner = phone.incoming(0, DEADLINE).expect("it was called");
     assert!(inner.ended(DEADLINE).is_some(), "the BYE comes through");
 
-    // A call to the outside, from the second service address.
+    // An outbound call from the second service address.
     let server = cluster.service(1);
     let call = phone.call(server, "030123450");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
@@ -141,7 +140,7 @@ fn carrier_outside_knows_only_the_public_address() {
     call.audio().dial("5");
     eventually(DEADLINE, "the key arrives as tones", || hears(&outer, FIVE_HZ).then_some(()));
 
-    // With another node at the service address, nothing changes for the far end.
+    // Failover is invisible to the far end.
     let victim = cluster.holder(server);
     cluster.kill(victim);
     both_hear("both hear each other over another node");

@@ -29,7 +29,7 @@ fn registration(proxy: &Kamailio) -> Option<(SocketAddr, usize)> {
     Some((SocketAddr::new(source.trim().parse().ok()?, 5_060), log.matches("registered ").count()))
 }
 
-/// A connected call, at the caller and at the callee.
+/// Connects a call. Returns the caller's and the callee's legs, each with the tone that it should receive.
 fn connect(from: &Phone, (server, number): (SocketAddr, &str), to: &Phone) -> [(Call, u32); 2] {
     let before = to.calls().len();
     let call = from.call(server, number);

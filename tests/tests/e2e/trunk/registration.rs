@@ -1,4 +1,4 @@
-//! A carrier that wants a registration: it sees one contact all the time, whatever node dies.
+//! A registering trunk: the carrier always sees exactly one contact, whichever node fails.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
@@ -18,7 +18,7 @@ fn address(text: &str) -> SocketAddr {
     text.parse().expect("an address")
 }
 
-/// Another host of the carrier, from which its calls come.
+/// The carrier's SBC, from which its calls arrive.
 pub fn border() -> IpAddr {
     address("127.0.0.51:0").ip()
 }
@@ -29,13 +29,13 @@ fn state_of(cluster: &Cluster) -> Option<String> {
     Some(state.to_owned())
 }
 
-/// The host of the carrier that takes calls, where the site names one besides the registrar.
+/// The carrier's gateway, for sites that name a destination besides the registrar.
 fn gateway() -> SocketAddr {
     address("127.0.0.52:5070")
 }
 
-/// A cluster, its carrier, and a phone at 1001 that answers. The trunk of the site has these lines
-/// in the place of `auth = "register"`.
+/// Starts a cluster, its carrier and an auto-answering phone at 1001. `auth` replaces the trunk's `auth = "register"`
+/// line.
 pub fn start(expires_s: u64, auth: &str) -> (Cluster, Carrier, Phone) {
     let cluster = Cluster::start_with("carrier.toml", |folder| {
         let path = folder.join("carrier.toml");
@@ -67,7 +67,7 @@ fn registered_trunk_carries_calls_in_both_directions() {
     assert_eq!(taken[0].identity, "sip:+4930555401001@127.0.0.50");
     call.hang_up();
     eventually(DEADLINE, "the carrier has a BYE that it accepts", || carrier.calls()[0].ended.then_some(()));
-    // The number that was shown leads back to the extension.
+    // The presented caller ID routes back to the extension.
     assert_eq!(carrier.call(border(), "+4930555401001", DEADLINE), Some(200));
 
     let test = ["--output", "json", "route", "test", "1001", "030123450"];
@@ -75,7 +75,7 @@ fn registered_trunk_carries_calls_in_both_directions() {
     assert_eq!(code, 0, "{err}");
     assert!(out.contains("\"+4930123450\"") && out.contains("\"telco\""), "{out}");
 
-    // Another password registers again as soon as the site is applied.
+    // A changed password triggers a new registration as soon as the site is applied.
     carrier.set_password("neu");
     let folder = cluster.site_folder();
     std::fs::write(folder.join("telco.secret"), "neu\n").expect("a temporary folder");
@@ -87,7 +87,7 @@ fn registered_trunk_carries_calls_in_both_directions() {
     };
     apply(&site);
     eventually(DEADLINE, "it registers with the new password", || (carrier.registered() > before).then_some(()));
-    // A trunk that leaves the site leaves the carrier.
+    // Removing the trunk from the site unregisters it.
     let text = std::fs::read_to_string(&site).expect("it is there");
     let without = text.split("[[trunk]]").next().unwrap_or_default();
     std::fs::write(&site, without).expect("a temporary folder");
@@ -133,7 +133,7 @@ fn carrier_keeps_one_contact_when_the_registering_node_dies() {
     hears(&taken, 440, "the customer, over another node");
     talk.hang_up();
     taken.ended(DEADLINE).expect("the carrier is told");
-    // The carrier is known by its address as well.
+    // The carrier is also authenticated by its IP address.
     let call = far.call(cluster.service(1), "+4930555401001");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
     call.hang_up();

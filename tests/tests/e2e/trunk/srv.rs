@@ -1,4 +1,4 @@
-//! A carrier that is known by its name: its servers come from SRV records.
+//! A carrier configured by domain name, whose servers come from SRV records.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -10,18 +10,18 @@ use strowger_tests::phone::Phone;
 use strowger_tests::phone::carrier::Carrier;
 use strowger_tests::poll::{DEADLINE, eventually};
 
-/// A call whose first server is dead reaches the next one within this time.
+/// A call must fail over from a dead server to the next within this time.
 const PASSED_OVER: Duration = Duration::from_secs(4);
-/// Not the account number, but the login name that the site gives.
+/// The site's login name, which differs from the account number.
 const LOGIN: (&str, &str) = ("co1", "geheim");
-/// Lifetime of the records in seconds.
+/// In seconds.
 const TTL: u32 = 1;
 
 fn address(text: &str) -> SocketAddr {
     text.parse().expect("an address")
 }
 
-/// Calls through one node and waits until the carrier has the call.
+/// Places a call and returns how long it took to reach the carrier.
 fn call(phone: &Phone, server: SocketAddr, carrier: &Carrier) -> Duration {
     let (before, begun) = (carrier.calls().len(), Instant::now());
     let call = phone.call(server, "030123450");
@@ -32,7 +32,7 @@ fn call(phone: &Phone, server: SocketAddr, carrier: &Carrier) -> Duration {
     took
 }
 
-/// Waits until every node has this address of a carrier.
+/// Waits until every node has resolved the carrier to this address.
 fn is_called_at(cluster: &Cluster, address: &str) {
     eventually(DEADLINE, &format!("every node knows {address}"), || {
         let mut all = cluster.apis().into_iter();
@@ -60,7 +60,7 @@ fn carrier_is_found_by_name_and_dead_servers_are_passed_over() {
     let names = started.expect("the name server runs");
     let carrier = Carrier::start(address("127.0.0.50:5070"), LOGIN, 300);
     eventually(DEADLINE, "registered at the server that answers", || carrier.contacts().pop());
-    // From here on no name server answers, and the last answers hold.
+    // DNS fails from here on, and the cached results remain in use.
     is_called_at(&cluster, "127.0.0.50:5070/udp");
     names.be_broken(true);
     let before = names.questions();

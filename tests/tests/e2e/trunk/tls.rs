@@ -1,6 +1,5 @@
-//! Two exchanges of other makers as trunks over TLS with encrypted sound. Each side checks the certificate of the
-//! other, whichever side connects. Asterisk has a phone of ours behind it, and Kamailio a baresip. The two call each other,
-//! and talk on when the node of their call is killed.
+//! Trunks to Asterisk and Kamailio over mutual TLS with SRTP, whichever side connects. A test phone sits behind
+//! Asterisk and baresip behind Kamailio. They call each other, and the call survives the failure of its node.
 
 mod all_makers;
 
@@ -21,17 +20,17 @@ use tempfile::TempDir;
 
 use crate::failover::reinvite::{answers, hears};
 
-/// Both destinations are asked by OPTIONS every ten seconds.
+/// Both destinations are probed with OPTIONS every ten seconds.
 const ASKED: Duration = Duration::from_secs(40);
 
 const ASTERISK: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 40));
 const KAMAILIO: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 41));
-/// The phone behind Kamailio, as `tests/machines/proxy.cfg` names it, and that behind Asterisk.
+/// The phones behind Kamailio (as set in `tests/machines/proxy.cfg`) and Asterisk.
 const BEHIND_KAMAILIO: &str = "127.0.0.84";
 const BEHIND_ASTERISK: &str = "127.0.0.86:5060";
 
-/// `FOLDER` has the certificates. The exchange calls from any of its service addresses. Without `method`, Asterisk
-/// speaks only TLS 1.0, which the exchange refuses.
+/// `FOLDER` stands for the certificate directory. The cluster may call from any service address. Without `method`,
+/// Asterisk offers only TLS 1.0, which the cluster refuses.
 const PJSIP: &str = "[udp]
 type = transport
 protocol = udp
@@ -93,7 +92,7 @@ exten => 2001,1,Dial(PJSIP/desk)
 exten => _[35]XXX,1,Dial(PJSIP/${EXTEN}@exchange)
 ";
 
-/// The authority that vouches for both far ends.
+/// The CA that signs both far ends' certificates.
 struct Authority {
     certificate: Certificate,
     issuer: Issuer<'static, KeyPair>,
@@ -112,7 +111,8 @@ impl Authority {
         Self { certificate, issuer }
     }
 
-    /// A folder with the certificate and key of the far end at this address, and the authority that it trusts.
+    /// Issues a certificate for the far end at `address`. Returns a directory with the certificate, its key and the CA
+    /// to trust.
     fn place(&self, address: IpAddr, trusted: &Path) -> TempDir {
         let key = KeyPair::generate().expect("a key");
         let mut params = CertificateParams::new(vec![address.to_string()]).expect("an address");
@@ -138,7 +138,7 @@ struct Phones {
 }
 
 impl Phones {
-    /// Both hear each other from now on. `call` is that of the desk phone.
+    /// Waits for fresh two-way audio. `call` is the desk phone's leg.
     fn hear_each_other(&self, call: &Call, what: &str) {
         let before = self.baresip.tenths_of(440);
         call.audio().forget();
@@ -148,7 +148,7 @@ impl Phones {
     }
 }
 
-/// The only call, in which nobody on the way can read or hear anything.
+/// Returns the only call, after asserting that its signalling and media are encrypted.
 fn secret_call(cluster: &Cluster) -> Value {
     let call = eventually(DEADLINE, "this is the only call", || {
         let mut calls = cluster.any_api().list("/v1/calls")?;
@@ -164,9 +164,10 @@ fn secret_call(cluster: &Cluster) -> Value {
     call
 }
 
-/// Starts the exchange, with `more` at the end of its site, and both far ends. `act` runs when the trunks are up.
+/// Starts the cluster, with `extra_sections` appended to its site, and both far ends. Runs `test` once the trunks are
+/// up.
 fn with_trunks(more: &str, act: impl FnOnce(&mut Cluster, Phones)) {
-    // Before the cluster starts, because its network has no way out.
+    // Fetch packages before the cluster starts, because its network is isolated.
     let Some(asterisk) = Unpacked::new("asterisk") else {
         return;
     };

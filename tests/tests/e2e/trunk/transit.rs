@@ -1,5 +1,4 @@
-//! Beside another exchange: calls from one trunk over a number of the site to the other trunk, in
-//! both directions.
+//! Transit calls between a legacy PBX's trunk and a carrier's, in both directions.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -18,8 +17,7 @@ fn far_end(address: &str, number: &str, tone_hz: u32) -> Phone {
     phone
 }
 
-/// `from` calls a number, which the other far end answers. Returns the number that was dialled there,
-/// the caller's number and Max-Forwards.
+/// `from` calls `number`, and `to` answers. Returns the called number, caller ID and Max-Forwards that `to` received.
 fn talk(cluster: &Cluster, from: (&Phone, u32), number: &str, to: (&Phone, u32)) -> [String; 3] {
     let before = to.0.calls().len();
     let call = from.0.call(cluster.service(0), number);
@@ -50,7 +48,7 @@ fn calls_pass_from_one_trunk_to_the_other_and_back() {
     let sent = talk(&cluster, old, "030123450", telco);
     assert_eq!(sent, ["+4930123450", "+4930551005", "69"]);
 
-    // The old exchange has this number itself, and the carrier's callers may not call outside.
+    // The legacy PBX owns this number itself, and the carrier's callers may not dial out.
     for (phone, number, status) in [(old.0, "1006", 404), (telco.0, "030999999", 404)] {
         let refused = phone.call(cluster.service(1), number);
         let view = refused.ended(DEADLINE).expect("it is refused");

@@ -1,5 +1,5 @@
-//! A caller leaves a message. A node is killed as soon as the message is said to be saved, and the owner hears
-//! it all the same, and gets it by e-mail.
+//! Voicemail deposit and retrieval. A message confirmed as saved survives an immediate node failure, and is delivered
+//! by e-mail.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{IpAddr, TcpListener, TcpStream};
@@ -16,9 +16,9 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use crate::cluster::damage::overwrite;
 use crate::recording::failover::stored;
 
-/// Shorter than the exchange waits before it says that a message may be lost.
+/// Shorter than the timeout after which the caller is warned that the message may be lost.
 const SAVED: Duration = Duration::from_secs(8);
-/// The voice of the caller.
+/// The caller's tone.
 const VOICE_HZ: u32 = 440;
 
 const SITE: &str = r#"
@@ -32,13 +32,13 @@ target = "mailbox:1004"
 public = true
 "#;
 
-/// Waits until the lamp for messages shows this.
+/// Waits for an MWI NOTIFY that contains `expected`.
 fn shows(lamp: &mut Lamp, wanted: &str) {
     let says = |report: &Message| report.body.contains(wanted);
     assert!(lamp.wait(0, DEADLINE, says).is_some(), "{:?}", lamp.reports());
 }
 
-/// Serves an SMTP session, and passes on the lines of each message.
+/// Serves an SMTP session and sends each message's lines to `inbox`.
 fn take(stream: TcpStream, inbox: &Sender<Vec<String>>) -> std::io::Result<()> {
     let mut writer = stream.try_clone()?;
     writer.write_all(b"220 ready\r\n")?;
@@ -50,7 +50,7 @@ fn take(stream: TcpStream, inbox: &Sender<Vec<String>>) -> std::io::Result<()> {
             continue;
         }
         if is_letter {
-            // The test may be over.
+            // The test may already have dropped the receiver.
             let _ = inbox.send(std::mem::take(&mut letter));
         }
         is_letter = line == "DATA";
@@ -63,7 +63,7 @@ fn take(stream: TcpStream, inbox: &Sender<Vec<String>>) -> std::io::Result<()> {
     Ok(())
 }
 
-/// A mail server, and the messages that it takes.
+/// Starts a mock SMTP server. Returns its URL and the messages that it receives.
 pub fn mail_server() -> (String, Receiver<Vec<String>>) {
     let listener = TcpListener::bind("127.0.0.85:0").expect("a port");
     let address = listener.local_addr().expect("bound");
@@ -145,7 +145,7 @@ fn a_saved_message_is_heard_though_a_node_dies() {
     let caller = Phone::new(local(82), "5550001", "", VOICE_HZ);
     let call = caller.call(server, "4000");
     assert!(call.answered(DEADLINE), "{:?}", call.view());
-    // Behind the greeting the caller speaks for a while.
+    // Skip the greeting, then record for a while.
     call.audio().dial("#");
     std::thread::sleep(Duration::from_millis(3_500));
     call.audio().forget();
@@ -161,7 +161,7 @@ fn a_saved_message_is_heard_though_a_node_dies() {
 
     let messages = owner.call(server, "*97");
     assert!(messages.answered(DEADLINE), "{:?}", messages.view());
-    // Behind the count, and behind the number of the caller.
+    // Skip the message count and the caller's number.
     messages.audio().dial("11");
     let heard = messages.wait(DEADLINE, |_| messages.audio().hears(VOICE_HZ));
     assert!(heard.is_some(), "{:?}", messages.audio().counts());
@@ -217,7 +217,7 @@ fn a_shared_box_drops_silence_keeps_a_message_and_takes_a_new_pin() {
     confirms.audio().dial("#");
     assert!(no_rtp.ended(DEADLINE).is_some(), "the silence timeout ends the call");
     shows(&mut lamp, "Voice-Message: 1/0");
-    // By now, an unscreened message would have been delivered.
+    // By now, a message without a silence check result would have been delivered.
     std::thread::sleep(Duration::from_secs(8));
     let messages = eventually("/v1/mailboxes/1004", "kept", false.into(), 1);
     assert_eq!(messages[0]["from"], "1002");

@@ -1,7 +1,7 @@
-//! The customer of a callback is dialled.
+//! Dials the customer of a callback.
 //!
-//! An agent is kept free for the answer, or was rung first and listens. An attempt begins with a
-//! commit and a callback has at most one under way, so nobody is dialled twice.
+//! An agent is either reserved for the answer, or was rung first and is already on the line. An attempt starts with a
+//! commit and a callback has at most one in progress, so no customer is dialled twice.
 
 use strowger_model::acd::agent::AgentActivity;
 use strowger_model::acd::callback::{CallbackRow, CallbackState};
@@ -39,7 +39,7 @@ impl StageHandler for CallbackDial {
     fn on_leg_ended(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
         match leg.role {
             LegRole::Extension(_) | LegRole::Trunk(..) => engine.attempt_failed(call, leg),
-            // The agent has hung up before the customer's answer.
+            // The agent hung up before the customer answered.
             LegRole::Agent(_) if self.near == Some(leg.id) => {
                 engine.clear_call(call, (Disposition::Abandoned, Cause::CANCELLED));
             }
@@ -59,7 +59,7 @@ impl StageHandler for CallbackDial {
 }
 
 impl Engine {
-    /// Dials the customer, and keeps the agent for the answer.
+    /// Dials the customer and reserves the agent.
     pub(crate) fn begin_callback_attempt(&mut self, origin: CallId, agent: &AgentId) {
         let now = self.state.meta.now;
         let Some(anchor) = self.pick_anchor() else {
@@ -113,9 +113,8 @@ impl Engine {
         self.ring_extension(id, &(row.tenant.clone(), extension))
     }
 
-    /// The customer has answered, and talks with the agent who was rung first, if one was.
-    /// Otherwise the customer becomes a caller again, at the place of the callback. The agent who
-    /// was kept is free, and serves this caller unless somebody with an earlier turn waits.
+    /// Bridges the customer to the agent who was rung first, if any. Otherwise the customer re-enters the queue at the
+    /// callback's position; the reserved agent is released, and takes this call unless an earlier caller is waiting.
     fn customer_answered(&mut self, id: CallId, leg: LegId, near: Option<LegId>) {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
@@ -128,6 +127,7 @@ impl Engine {
             // From now on the caller's leg holds the customer's channel.
             call.from.trunk = Some(name.clone());
         }
+        // From here on the call is handled like an inbound one, whose first leg is the caller's.
         own.role = LegRole::Caller;
         let others = call.legs.iter_mut().filter(|one| Some(one.id) != near);
         for other in others.filter(|one| one.seen != ObservedLegState::Ended) {
@@ -150,7 +150,7 @@ impl Engine {
         self.enter_queue_at(id, queue.1, music, (row.order, row.since));
     }
 
-    /// The customer is dialled while the agent listens.
+    /// Dials the customer while the agent is on the line.
     pub(crate) fn dial_for_agent(&mut self, id: CallId, leg: LegId, agent: &AgentId) {
         let now = self.state.meta.now;
         let until = now.plus(limits::EXTENSION_RING_MS);
@@ -195,8 +195,7 @@ impl Engine {
             return;
         };
         call.agent = Some(agent.clone());
-        // The customer does not wait for an announcement: the agent heard it while the customer was
-        // dialled.
+        // No whisper delay for the customer: the announcement was played to the agent during dialling.
         call.announcement = None;
         call.visit = Some(QueueEntry {
             priority: row.priority,

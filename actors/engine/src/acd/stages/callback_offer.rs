@@ -1,9 +1,8 @@
-//! A callback rings at an agent: an offer without a caller. Then the customer is dialled while the
-//! agent listens, and the customer's answer joins both at once.
+//! Agent-first callbacks: an offer without a caller. Once the agent answers, the customer is dialled, and is bridged
+//! immediately on answer.
 //!
-//! Invariants: the customer is dialled only after the agent's answer, in the commit of that
-//! answer; an offer that is not taken is no attempt and leaves no record; whatever becomes of
-//! an attempt before the customer's answer is not counted against the agent.
+//! Invariants: the customer is dialled only after the agent answers, in the same commit; an unanswered offer is not an
+//! attempt and leaves no CDR; nothing that happens to an attempt before the customer answers counts against the agent.
 
 use strowger_model::acd::callback::CallbackState;
 use strowger_model::acd::dispatch::AgentSearch;
@@ -46,8 +45,7 @@ impl StageHandler for CallbackOffer {
 }
 
 impl Engine {
-    /// An agent is free for a callback whose customer is dialled after the agent: rings
-    /// every phone of the agent.
+    /// Offers an agent-first callback by ringing all of the agent's phones.
     pub(crate) fn offer_callback(&mut self, origin: CallId, search: &AgentSearch, agent: &AgentId) {
         let now = self.state.meta.now;
         let Some(row) = self.state.callbacks.get(&origin).cloned() else {
@@ -80,6 +78,7 @@ impl Engine {
         }
         let Some(first) = first else {
             self.requeue_callback(id);
+            // No leg was added, so no observation will arrive to close the call.
             return self.finish_clearing(id);
         };
         self.record_offer(id, &key, &queue.1, first);
@@ -93,8 +92,7 @@ impl Engine {
         }
     }
 
-    /// The agent has answered, and hears the message of the customer if there is one. Then the customer is
-    /// dialled.
+    /// Handles the agent's answer: plays the customer's voicemail, if any, then dials the customer.
     pub(crate) fn callback_agent_answered(&mut self, id: CallId, leg: LegId, agent: &AgentId) {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
@@ -102,7 +100,7 @@ impl Engine {
         let (Some(origin), Some(place)) = (call.callback, call.legs.iter().position(|one| one.id == leg)) else {
             return;
         };
-        // The agent's leg takes the first place, which the customer's leg gets with the answer.
+        // The agent's leg goes first until the customer answers and takes that slot.
         let near = call.legs.remove(place);
         call.legs.insert(0, near);
         for one in &mut call.legs {
@@ -122,7 +120,7 @@ impl Engine {
         }
     }
 
-    /// A leg to a phone of the agent has ended. The other phones ring on.
+    /// Handles the end of one offered leg. The agent's other phones keep ringing.
     fn asked_leg_ended(&mut self, id: CallId, agent: &AgentId, cause: Cause) {
         let call = self.state.calls.get(&id);
         let Some(call) = call.filter(|call| !Self::has_live_agent_leg(call, agent)) else {
@@ -138,8 +136,8 @@ impl Engine {
         }
     }
 
-    /// An offer of a callback is missed as any other: the agent is passed over for it, and
-    /// it is offered to the next one at its place.
+    /// Handles a missed callback offer like any other: the agent is skipped, and the callback keeps its position for
+    /// the next agent.
     pub(crate) fn callback_offer_missed(&mut self, id: CallId, agent: &AgentId) {
         let origin = self.state.calls.get(&id).and_then(|call| call.callback);
         let Some(row) = origin.and_then(|origin| self.state.callbacks.get(&origin)) else {
@@ -159,7 +157,7 @@ impl Engine {
         self.requeue_callback(id);
     }
 
-    /// Takes the offer of a callback back; the callback waits on at its place.
+    /// Cancels a callback's offer; the callback keeps its queue position.
     pub(crate) fn requeue_callback(&mut self, id: CallId) {
         let origin = self.state.calls.get(&id).and_then(|call| call.callback);
         let row = origin.and_then(|origin| self.state.callbacks.get_mut(&origin));

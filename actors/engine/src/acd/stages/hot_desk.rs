@@ -1,7 +1,7 @@
 //! Hot desking: an agent dials `*11` and the agent number on any phone, and enters a PIN.
 //!
-//! The call actor checks the DTMF digits and commits only whether they were right, so the PIN reaches
-//! no log, event or CDR.
+//! The call actor checks the DTMF digits and commits only whether they were correct, so the PIN never appears in a log,
+//! event or CDR.
 
 use strowger_model::acd::agent::AgentActivity;
 use strowger_model::call::stage::{HotDesk, Stage};
@@ -91,7 +91,7 @@ impl Engine {
         Some(())
     }
 
-    /// Signs an agent in at a phone, and its previous agent out. `None` if either has a call.
+    /// Signs an agent in at a phone, and signs its previous agent out. `None` if either is on a call.
     fn take_desk(&mut self, agent: &TenantKey<AgentId>, station: &TenantKey<Extension>) -> Option<()> {
         let previous = self.signed_in_at(station).map(|id| (station.0.clone(), id));
         let mut both = previous.iter().chain(Some(agent)).filter_map(|key| self.state.agents.get(key));

@@ -1,4 +1,4 @@
-//! ACD: the stages of a call.
+//! ACD call stages.
 
 mod callback_dial;
 mod callback_offer;

@@ -1,4 +1,4 @@
-//! The caller hears an outage notice and a callback offer, and then continues as usual.
+//! Plays an outage notice and a callback offer, then resumes normal routing.
 
 use strowger_model::acd::callback::{CallbackRow, CallbackState};
 use strowger_model::acd::outage::CALLBACK_DIGIT;
@@ -14,7 +14,7 @@ use crate::Engine;
 use crate::call::stages::{StageHandler, unanswered_ending};
 
 impl StageHandler for OutageNotice {
-    /// A caller for whom the notice was enough has not abandoned.
+    /// Hanging up on the notice counts as self-service, not as abandonment.
     fn caller_hangup_ending(&self, cause: Cause) -> Option<(Disposition, Cause)> {
         Some(if cause == Cause::NORMAL { (Disposition::SelfService, cause) } else { unanswered_ending(cause) })
     }
@@ -59,7 +59,7 @@ impl Engine {
         }
     }
 
-    /// `None` if the queue was removed or the callbacks reached their limit since the offer.
+    /// `None` if the queue was removed or the callback limit was reached since the offer.
     fn take_outage_callback(&mut self, id: CallId, language: Language) -> Option<()> {
         let now = self.state.meta.now;
         let until = now.plus(limits::OUTAGE_CALLBACK_DELAY_MS);
@@ -77,7 +77,7 @@ impl Engine {
             ..CallbackRow::new(id, queue.0, queue.1, call.from.clone(), call.to.clone(), now)
         };
         self.emit_callback_taken(id, &row.queue, &row.from.number);
-        // A caller who asks twice is called once, unless the first request is suspended.
+        // A repeated request adds no second callback, but does replace a suspended one.
         let earlier = self.callback_of_caller(&row.tenant, &row.queue, &row.from);
         let state = earlier.and_then(|earlier| self.state.callbacks.get(&earlier)).map(|row| &row.state);
         if matches!(state, None | Some(CallbackState::Suspended { .. })) {

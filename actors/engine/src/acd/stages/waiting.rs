@@ -1,7 +1,7 @@
-//! The caller waits in a queue. Agents are chosen after each command (`assign`); an offer rings at
-//! the agent's phones meanwhile, and the caller keeps the place until an agent has answered.
+//! The queue waiting stage. Agents are selected after each command (`assign`); while an offer rings, the caller keeps
+//! their position until an agent answers.
 //!
-//! A caller enters a queue by its number, from another queue, or as a customer called back.
+//! A caller enters a queue by dialling its number, from another queue, or through a callback.
 
 use strowger_model::acd::agent::AgentActivity;
 use strowger_model::acd::stages::waiting::Waiting;
@@ -21,6 +21,7 @@ use crate::call::stages::{StageHandler, unanswered_ending};
 impl StageHandler for Waiting {
     fn on_answer(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
         match &leg.role {
+            // The offer may have timed out or been cancelled while this answer was in flight.
             LegRole::Agent(agent) if engine.is_offered_to(call, agent) => {
                 engine.agent_answered(call, leg.id, agent.clone());
             }
@@ -33,6 +34,8 @@ impl StageHandler for Waiting {
     }
 
     fn on_leg_ended(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
+        // A leg that we ended ourselves is not a rejection, except an external one: a declined or missing answer
+        // confirmation ends it that way.
         if let LegRole::Agent(agent) = &leg.role
             && (leg.external.is_some() || !matches!(leg.want, DesiredLegState::End(_)))
         {
@@ -40,8 +43,7 @@ impl StageHandler for Waiting {
         }
     }
 
-    /// An offer is missed, a passed-over agent may be asked again, more agents may serve, the wait for
-    /// one agent is over, or a silent stranger is to be looked at.
+    /// Handles offer timeouts, expiry of agent skips and reservations, skill relaxation, and silent guest polls.
     fn on_deadline(&self, engine: &mut Engine, call: CallId) {
         let now = engine.state.meta.now;
         engine.offers_due(call);
@@ -53,6 +55,7 @@ impl StageHandler for Waiting {
             }
         }
         engine.advance_rule_steps(call);
+        // Deferred until the other callers are assigned, because silent guests get only spare agents.
         engine.state.batch.silent.push(call);
     }
 
@@ -76,16 +79,16 @@ impl Engine {
         if let Some(row) = self.state.agents.get_mut(&key) {
             row.activity = AgentActivity::Talking(id);
         }
+        // With a whisper announcement, the caller keeps their position until it ends, in case the agent hangs up.
         if announcement.is_none() {
             self.commit_queue_answer(id);
         }
-        // The callback that the caller may have asked for in an earlier call is not needed any
-        // more.
+        // Any callback that the caller requested in an earlier call is no longer needed.
         self.supersede_callback(id);
         self.bridge(id, leg);
     }
 
-    /// A phone of an agent does not take the caller. It speaks for itself only: the others ring on.
+    /// Handles a rejection by one of an agent's phones. The others keep ringing.
     fn agent_declined(&mut self, id: CallId, agent: &AgentId, cause: Cause) {
         let offered = self.is_offered_to(id, agent);
         let call = self.state.calls.get(&id).filter(|_| offered).cloned();
@@ -123,13 +126,13 @@ impl Engine {
             && self.staffed_agents(&queue) != Some(0)
             && self.is_route_unavailable(id, to)
         {
-            // The overflow would drop a caller whom an agent can still answer.
+            // Overflowing would drop a caller whom an agent can still answer.
             return self.state.set_deadline(now.plus(limits::OVERFLOW_RETRY_MS), Deadline::Wait(id));
         }
         self.overflow_call(id, &target, ExitCause::MaxWait);
     }
 
-    /// The caller pressed a key. Only a waiting caller's keys mean something.
+    /// Handles a DTMF digit; ignored unless the caller is waiting.
     fn key_pressed(&mut self, id: CallId, key: DtmfDigit) {
         let Some((queue, _)) = self.queue_and_position(id) else {
             return;

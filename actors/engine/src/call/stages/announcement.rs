@@ -1,4 +1,4 @@
-//! The caller hears an announcement, once; then the call ends.
+//! Plays an announcement once, then ends the call.
 
 use strowger_model::call::stage::{FinalAnnouncement, Stage};
 use strowger_model::call::{Cause, Disposition};

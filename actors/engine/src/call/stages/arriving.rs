@@ -1,8 +1,8 @@
-//! The caller is known by an address alone, and has come to a queue. Over UDP anybody can forge such a call: it would
-//! take a place there, an agent's time, and the callback of the customer whose number it shows.
+//! Guards queue entry for a caller identified only by source address. Over UDP such a call can be spoofed: it would
+//! consume a queue position, an agent's time, and the callback of the customer whose number it presents.
 //!
-//! So the caller is answered first, and enters the queue with the ACK of that answer, which a forger never gets. A
-//! carrier sends it a round trip later.
+//! The caller is therefore answered first, and enters the queue on the ACK. A spoofer never sees our answer; a carrier
+//! sends the ACK one round trip later.
 
 use strowger_model::call::stage::AwaitingAck;
 use strowger_model::call::{AckProof, Cause, Disposition};
@@ -18,7 +18,7 @@ impl StageHandler for AwaitingAck {
         Some(unanswered_ending(cause))
     }
 
-    /// A leg that is up for so long has its ACK, even if nobody has said so.
+    /// A leg that has stayed up this long has received its ACK, even if that was never reported.
     fn on_deadline(&self, engine: &mut Engine, call: CallId) {
         let now = engine.state.meta.now;
         let first = engine.state.calls.caller(call);
@@ -44,7 +44,7 @@ impl Engine {
         self.continue_to_queue(id, to);
     }
 
-    /// Resumes a caller's way into a queue, if the site still has it.
+    /// Resumes a caller's entry into a queue, if the queue still exists.
     pub(crate) fn continue_to_queue(&mut self, id: CallId, to: &AwaitingAck) {
         let Some(call) = self.state.calls.get(&id) else {
             return;

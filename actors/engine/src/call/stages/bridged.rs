@@ -1,9 +1,9 @@
-//! Two parties talk: the caller, and the leg that answered.
+//! The bridged stage: the caller is connected to the leg that answered.
 //!
-//! An agent may hear an announcement about the caller first, before the two hear each other. Until
-//! then the caller keeps the place in the queue. If the agent leaves, the caller waits on there as if
-//! nobody had answered, and is offered to the next agent. The caller counts as answered when the two
-//! hear each other, with the wait up to the answer; or when the caller hangs up first.
+//! A whisper announcement may be played to the agent before media is connected. Until then the caller keeps their queue
+//! position: if the agent hangs up, the caller keeps waiting as if unanswered, and is offered to the next agent. The
+//! call counts as answered once media is connected, or if the caller hangs up first; the wait time is measured up to
+//! the agent's answer.
 
 use strowger_model::acd::agent::AgentActivity;
 use strowger_model::call::stage::{Bridged, Stage};
@@ -31,7 +31,7 @@ impl StageHandler for Bridged {
 }
 
 impl Engine {
-    /// A leg has ended while two parties talk, or an agent hears the announcement about the caller.
+    /// Handles the end of a leg while the call is bridged or the whisper announcement is playing.
     pub(crate) fn bridged_leg_ended(&mut self, id: CallId, leg: &LegRow) {
         let Some(call) = self.state.calls.get(&id) else {
             return;
@@ -51,8 +51,8 @@ impl Engine {
         };
         let never_up = leg.role == LegRole::Caller && leg.answered_at.is_none();
         let ending = if never_up && call.visit.is_none() {
-            // The caller's leg never came up: the caller left, or could not be answered, while the
-            // called party's answer was under way.
+            // The caller's leg was never established: the caller hung up, or could not be answered, while the callee's
+            // answer was in flight.
             call.answered_at = None;
             unanswered_ending(leg.cause.unwrap_or(Cause::CANCELLED))
         } else {
@@ -77,8 +77,8 @@ impl Engine {
         }
     }
 
-    /// The agent's leg has ended before the agent heard the caller, for whatever reason: the
-    /// caller waits on at the same place.
+    /// Requeues the caller at the same position when the agent's leg ends during the whisper announcement, for any
+    /// reason.
     fn agent_left_early(&mut self, id: CallId, leg: &LegRow) {
         let LegRole::Agent(agent) = &leg.role else {
             return;
@@ -93,7 +93,7 @@ impl Engine {
         (call.answered_at, call.talk_ended_at) = (None, None);
         (call.held_since, call.held_ms) = (None, 0);
         let key = (call.tenant.clone(), agent.clone());
-        // Other phones of the agent may still have to end.
+        // The agent's other legs may not have ended yet.
         if let Some(row) = self.state.agents.get_mut(&key) {
             row.activity = AgentActivity::Offered(id);
         }
@@ -101,7 +101,7 @@ impl Engine {
         if let Some(call) = self.state.calls.get(&id).cloned() {
             self.offer_rejected(&call, &key, cause);
         }
-        // These deadlines were not looked at while the agent was there.
+        // These deadlines were ignored while the call was bridged.
         self.state.set_deadline(now, Deadline::Wait(id));
         self.advance_rule_steps(id);
         self.arm_guest_media_timer(id);

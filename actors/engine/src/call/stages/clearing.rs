@@ -1,9 +1,8 @@
-//! The end of a call: first it is cleared (outcome fixed, queue left, every leg to
-//! end), then, when its last leg has gone, closed (agent freed, record written). Agents who
-//! answered too late may still be told so then: the record does not wait for them.
+//! Call teardown. A call is first cleared (outcome fixed, dequeued, all legs told to end) and then, once its last leg
+//! has ended, closed (agent released, CDR written). The CDR does not wait for agents who answered too late and are
+//! still being notified.
 //!
-//! Invariant: a call that was admitted, and an attempt of a callback, leave exactly one
-//! record.
+//! Invariant: every admitted call and every callback attempt leaves exactly one CDR.
 
 use strowger_model::acd::monitoring::CallMonitor;
 use strowger_model::call::cdr::CdrRow;
@@ -36,11 +35,12 @@ impl StageHandler for Clearing {
 }
 
 impl Engine {
-    /// Ends a call: every live leg is to end, the queue is left, the outcome is fixed.
+    /// Starts teardown: fixes the outcome, dequeues the call and ends every live leg.
     pub(crate) fn clear_call(&mut self, id: CallId, ending: (Disposition, Cause)) {
         self.wake_slot_watchers(id);
         self.record_fax_end(id, ending);
         let now = self.state.meta.now;
+        // `Connecting` denotes the end of the call here.
         self.judge_bot_session(id, &BotStatus::Connecting, "");
         self.abandon_transfer(id);
         self.stop_mailbox_recording(id);
@@ -53,7 +53,7 @@ impl Engine {
         let ending = call.recorded_ending(ending);
         self.report_unanswered_call(id, ending);
         if ending.0 == Disposition::Answered {
-            // The caller may have left while the agent still heard the announcement.
+            // The caller may have hung up during the agent's whisper announcement.
             self.commit_queue_answer(id);
         }
         self.dequeue_call(id, ending.0);
@@ -80,19 +80,20 @@ impl Engine {
             let cause = if everybody || leg.role == LegRole::Caller {
                 ending.1
             } else if goes_on && leg.seen == ObservedLegState::Fresh {
-                // It is called anew for the other call, and shows no missed call.
+                // The phone is redialled for the other call, so it must not show a missed call.
                 Cause::ELSEWHERE
             } else {
                 Cause::NORMAL
             };
             leg.want = DesiredLegState::End(cause);
         }
+        // Backstop for an owner that never reports the end of a leg.
         self.state.set_deadline(now.plus(limits::CLEARING_MS), Deadline::Clearing(id));
         let origin = self.state.calls.get(&id).and_then(|call| call.callback);
         self.finish_callback_attempt(id, origin, (ending.0, self.refund_of(id, ending.0)));
     }
 
-    /// The owner had time enough to clear the legs; the call ends without them.
+    /// Closes a call whose owner has not cleared its legs in time.
     pub(crate) fn clearing_due(&mut self, id: CallId) {
         let ending = self.state.calls.get(&id).filter(|call| call.stage == Stage::Clearing);
         if let Some(ending) = ending.map(|call| call.ending) {
@@ -101,8 +102,7 @@ impl Engine {
         }
     }
 
-    /// Closes the call when its last leg has ended; writes its record when only agents are
-    /// left who answered too late.
+    /// Closes the call once its last leg has ended. If only agents who answered too late remain, writes the CDR early.
     pub(crate) fn finish_clearing(&mut self, id: CallId) {
         let Some(call) = self.state.calls.get(&id) else {
             return;
@@ -127,13 +127,13 @@ impl Engine {
         self.record(&call, ending);
     }
 
-    /// Writes the record of a call and counts its talk.
+    /// Writes a call's CDR and counts its talk time.
     fn record(&mut self, call: &CallRow, ending: (Disposition, Cause)) {
         if let Some(training) = &call.training {
             return self.finish_training(call, training);
         }
         if call.callback.is_some() && call.attempt == 0 {
-            // It rang at an agent only, and nobody was called.
+            // Only an agent was rung; the customer was never dialled.
             let fields = [
                 ("disposition", Value::from(ending.0.as_str())),
                 ("cdr", Value::Absent),
@@ -205,7 +205,7 @@ impl Engine {
         }
     }
 
-    /// Ends a call at once: queue left, agent freed, record written, row gone.
+    /// Ends a call immediately: dequeues it, releases the agent, writes the CDR and removes the row.
     pub(crate) fn close_call(&mut self, id: CallId, ending: (Disposition, Cause)) {
         self.record_fax_end(id, ending);
         let now = self.state.meta.now;
@@ -217,8 +217,7 @@ impl Engine {
         if call.answered_at.is_some() {
             call.talk_ended_at.get_or_insert(now);
         }
-        // A record already decided stays: a node that dies while legs are being cleared
-        // changes nothing about how the call ended.
+        // Keep an ending that is already decided: a node failure during clearing does not change how the call ended.
         let ending = call.ending.unwrap_or(ending);
         let cut_off = call.legs.iter().filter(|leg| leg.is_live());
         let cut_off: Vec<LegId> = cut_off.map(|leg| leg.id).collect();
@@ -231,10 +230,11 @@ impl Engine {
             }
         }
         call.update_hold_time(now);
+        // Write the copy back, because the cleanup below reads the stored row.
         self.state.calls.insert(call.clone());
         self.prune_monitors(id);
         for leg in &call.legs {
-            // A leg that has joined another call is looked after there.
+            // A leg that has joined another call is cleaned up there.
             if self.joined_call(leg.id).is_some_and(|other| other != id) {
                 continue;
             }
@@ -245,7 +245,8 @@ impl Engine {
             self.close_bill(leg.id, now);
             self.untrack_outbound_leg(id, leg);
             if cut_off.contains(&leg.id) {
-                // Its node is lost, or does not tell its end. The talk is over all the same, and may want an outcome.
+                // The leg's node is lost or has not reported its end. The conversation is over regardless, and may need
+                // an outcome.
                 self.finish_extension_leg(id, leg);
             }
             self.vacate_leg(id, &leg.role);
@@ -254,7 +255,7 @@ impl Engine {
             }
         }
         self.mark_call_drafts_pending(&call);
-        // The row may say by now that an agent who has signed out gave no outcome.
+        // The stored row may now record that a signed-out agent gave no outcome.
         if let Some(row) = self.state.calls.remove(&id) {
             call.summary = row.summary;
             if self.has_level(3) {
@@ -279,11 +280,12 @@ impl Engine {
         self.state.batch.closed_calls.push(call);
     }
 
-    /// Takes a call out of its queue and counts how it left; returns the fact counted.
+    /// Removes a call from its queue and counts its disposition. Returns the counted event.
     pub(crate) fn dequeue_call(&mut self, id: CallId, how: Disposition) -> Option<Fact> {
         let call = self.state.calls.get(&id).filter(|call| call.has_queue_position())?;
         let visit = call.visit.as_ref()?;
         let key = (call.tenant.clone(), visit.queue.clone());
+        // The wait ends at the agent's answer, although a whisper announcement delays the dequeue.
         let waited_until = call.answered_at.unwrap_or(self.state.meta.now);
         let wait_ms = waited_until.since(visit.entered_at);
         let is_rescue = visit.is_rescue;
@@ -328,8 +330,8 @@ impl Engine {
         }
     }
 
-    /// A supervisor hears a call no more, or goes on in another one. The audit trail says since when that was, and
-    /// who could be heard.
+    /// Ends monitoring of a call, possibly because it continues in `other`. The audit entry records the start time and
+    /// the monitored parties.
     pub(crate) fn end_monitoring(&mut self, id: CallId, one: &CallMonitor, other: Option<CallId>) {
         let at = &one.at;
         if let Some(call) = self.state.calls.get_mut(&id) {
@@ -347,7 +349,7 @@ impl Engine {
         if let Some(other) = other {
             on += &format!(", goes on in {other}");
         }
-        // Last, because a long text is cut.
+        // Appended last, because long targets are truncated.
         if !one.heard.is_empty() {
             let heard: Vec<&str> = one.heard.iter().map(String::as_str).collect();
             on += &format!(", with {}", heard.join(" and "));
@@ -365,8 +367,7 @@ impl Engine {
         self.state.batch.audits.push((key, row));
     }
 
-    /// The caller leaves the queue as answered, and the agent has one more call. Does nothing for
-    /// a call that has left its queue already.
+    /// Dequeues the caller as answered and credits the agent. No-op if the call has already left its queue.
     pub(crate) fn commit_queue_answer(&mut self, id: CallId) {
         let agent = self.state.calls.get(&id).filter(|call| call.has_queue_position());
         let Some(agent) = agent.and_then(|call| call.agent.clone()) else {
@@ -382,7 +383,7 @@ impl Engine {
             visit.passed_over.clear();
         }
         let queue = call.visit.as_ref().map(|visit| visit.queue.clone());
-        // It was noted for the queue alone as the caller left that.
+        // `dequeue_call` attributed the event to the queue only; add the agent.
         let noted = call.counted.last_mut();
         if let Some(noted) = noted.filter(|noted| counted == Some(noted.fact)) {
             noted.agent = Some(agent.clone());

@@ -1,4 +1,4 @@
-//! A party has answered, and two begin to talk.
+//! Connects two parties on answer.
 
 use strowger_model::call::stage::{Consulting, Stage};
 use strowger_model::call::{CallRow, Cause, DesiredLegState};
@@ -8,7 +8,7 @@ use strowger_model::operations::event::Value;
 use crate::Engine;
 
 impl Engine {
-    /// Lets the caller talk with the party on this leg; other phones stop ringing.
+    /// Bridges the caller with leg `far`; other phones stop ringing.
     pub(crate) fn bridge(&mut self, id: CallId, far: LegId) {
         let now = self.state.meta.now;
         self.transfer_succeeded(id);
@@ -33,8 +33,7 @@ impl Engine {
         self.event("call.bridged", id, [("leg", far.to_string().into()), ("agent", agent.into())]);
     }
 
-    /// Somebody has answered for whom phones rang. The party that asks talks there first, if there is
-    /// one; otherwise the party that was passed on does.
+    /// Connects an answered leg to the consulting party if there is one, otherwise to the caller or transferee.
     pub(crate) fn connect_answered_leg(&mut self, id: CallId, leg: LegId) {
         let now = self.state.meta.now;
         let rule = self

@@ -1,7 +1,7 @@
-//! Failure treatment: what an answered caller hears when routing fails. After the 200 OK, no SIP status can make the
-//! carrier or phone play a tone, so a plain BYE would sound like a dropped call.
+//! Failure treatment: the announcement played to an answered caller when routing fails. After the 200 OK, no SIP status
+//! can make the carrier or phone play a tone, so a plain BYE would sound like a dropped call.
 //!
-//! Routing enters through `State::fail_call`. The CDR keeps the failure's disposition and cause.
+//! Routing enters through `Engine::fail_call`. The CDR keeps the failure's disposition and cause.
 
 use strowger_model::call::stage::Stage;
 use strowger_model::call::{Cause, DesiredLegState, Disposition};
@@ -14,7 +14,7 @@ use super::playback::ANSWERED;
 use crate::Engine;
 
 impl Engine {
-    /// Ends a call that cannot be connected. An answered caller hears why first.
+    /// Ends a call that cannot be connected, first announcing the reason to an answered caller.
     pub(crate) fn announce_failure(&mut self, id: CallId, ending: (Disposition, Cause)) {
         let what = Announcement::CallFailed(CallFailure::from_status(ending.1.status));
         if self.play_failure(id, what, ending).is_none() {
@@ -32,7 +32,7 @@ impl Engine {
         playing.is_none().then_some(ending)
     }
 
-    /// Releases everything but the caller, who hears `what`. `None` if the call gets no announcement.
+    /// Releases all legs but the caller's, and plays `announcement`. `None` if the call gets no announcement.
     pub(super) fn play_failure(&mut self, id: CallId, what: Announcement, ending: (Disposition, Cause)) -> Option<()> {
         let call = self.state.calls.get(&id).filter(|call| self.has_level(3) && call.needs_failure_treatment())?;
         let language = self.site(&call.tenant).map(|site| call.failure_language(site)).unwrap_or_default();
@@ -83,7 +83,7 @@ impl Engine {
         Some(path)
     }
 
-    /// Puts the reason before the prompt of the menu that the caller has just re-entered.
+    /// Prepends the failure reason to the prompt of the menu that the caller has just re-entered.
     pub(crate) fn explain_menu_return(&mut self, id: CallId, before: Vec<Script>, ending: (Disposition, Cause)) {
         let site = self.state.calls.get(&id).and_then(|call| self.site(&call.tenant)).cloned();
         if let Some((call, site)) = self.state.calls.get_mut(&id).zip(site)

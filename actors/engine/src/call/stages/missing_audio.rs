@@ -1,7 +1,7 @@
-//! Somebody was to hear a message, a greeting or a recording, and no node that is up has its sound. They are told so.
+//! Announces that a voicemail, greeting or recording is unavailable because no live node has its audio.
 //!
-//! Invariants: a message that nobody could hear stays new; it counts as lost only if no node of the exchange has its
-//! sound any more, and not while one is off.
+//! Invariants: a voicemail that could not be played stays new; it counts as lost only if no node in the cluster has its
+//! audio, and never while a node is down.
 
 use strowger_model::call::stage::{
     RecordingPlayback, RetrievalStep, Stage, VoicemailDeposit, VoicemailPreview, VoicemailRetrieval,
@@ -15,7 +15,7 @@ use super::playback::ANSWERED;
 use crate::Engine;
 
 impl Engine {
-    /// No node that is up has the sound that the far end of this leg was to hear. It may be lost for good.
+    /// Handles audio for this leg that no live node has. `is_lost` means that it is permanently gone.
     pub(crate) fn audio_missing(&mut self, id: CallId, leg: LegId, (sound, is_lost): (RecordingId, bool)) {
         let call = self.state.calls.get(&id);
         let call = call.filter(|call| call.caller().is_some_and(|caller| caller.id == leg));
@@ -28,7 +28,7 @@ impl Engine {
             Stage::VoicemailDeposit(one) if one.hears == spoken => self.greeting_unplayed(id, one),
             Stage::VoicemailPreview(one) if one.message == sound => self.callback_unplayed(id, one),
             Stage::Replaying(one) if one.recording == sound => self.replay_unplayed(id, &one),
-            // Something else is heard by now.
+            // Playback has moved on.
             _ => return,
         }
         if is_lost {
@@ -36,14 +36,14 @@ impl Engine {
         }
     }
 
-    /// The owner of a mailbox hears that the sound is missing, and the keys for the message.
+    /// Tells the mailbox owner that the audio is missing, then plays the message menu.
     fn message_unplayed(&mut self, id: CallId, collecting: VoicemailRetrieval) {
         let words = vec![VoicemailPrompt::Missing, VoicemailPrompt::Choices];
         self.set_retrieval_stage(id, collecting.with_prompts(RetrievalStep::Choices, words));
     }
 
-    /// A caller hears the usual greeting in the place of the one that the owner of the mailbox had spoken. If that is
-    /// not lost, later callers may hear it again.
+    /// Falls back to the default greeting for this call. Later callers may get the recorded one again, unless it is
+    /// lost.
     fn greeting_unplayed(&mut self, id: CallId, leaving: VoicemailDeposit) {
         let usual = MailboxAudio::Words(leaving.language, vec![VoicemailPrompt::Greeting]);
         if let Some(call) = self.state.calls.get_mut(&id) {
@@ -51,7 +51,7 @@ impl Engine {
         }
     }
 
-    /// An agent who was to hear a message before the customer is dialled hears that its sound is missing.
+    /// Tells the agent that the voicemail preceding a callback has no audio.
     fn callback_unplayed(&mut self, id: CallId, hearing: VoicemailPreview) {
         let row = self.callback_of_call(id);
         let spec = row.and_then(|row| self.queue_spec(&(row.tenant.clone(), row.queue.clone())));
@@ -60,7 +60,7 @@ impl Engine {
         self.set_stage(id, stage);
     }
 
-    /// Somebody at a phone hears that the sound is missing. Then the call ends.
+    /// Announces that the audio is missing, then ends the call.
     fn replay_unplayed(&mut self, id: CallId, replaying: &RecordingPlayback) {
         self.mark_voicemail_unheard(replaying.recording, replaying.since);
         let call = self.state.calls.get(&id);

@@ -1,8 +1,7 @@
-//! How each stage of a call reacts to an answer, a hangup, DTMF and a deadline. Rules reach a stage through
-//! [`StageHandler`].
+//! Per-stage handling of answers, hangups, DTMF and deadlines, dispatched through [`StageHandler`].
 //!
-//! A new stage needs a variant of [`Stage`] and an `impl StageView` in the model, and here an `impl StageHandler` in
-//! the `stages` folder of its domain and a line in [`handler`]. A stage that only plays audio implements
+//! A new stage needs a [`Stage`] variant and an `impl StageView` in the model and, in this crate, an `impl
+//! StageHandler` in its domain's `stages` directory and an arm in [`handler`]. A stage that only plays audio implements
 //! `PlaybackAudio` and `PlaybackStage` instead.
 
 mod announcement;
@@ -26,10 +25,9 @@ use strowger_model::ivr::speech::DtmfDigit;
 
 use crate::Engine;
 
-/// How a stage reacts to events. `self` is a copy of the stage's data; the engine holds the call's row.
+/// Event handlers of a stage. `self` is a copy of the stage's data; the engine holds the call's row.
 pub(crate) trait StageHandler {
-    /// A party that we called has answered on this leg. Unless the stage takes the answer, somebody
-    /// else got the call, and the leg ends.
+    /// An outbound leg was answered. By default the call counts as answered elsewhere, and the leg ends.
     fn on_answer(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
         engine.mark_ending(call, leg.id, Cause::ELSEWHERE);
     }
@@ -37,26 +35,25 @@ pub(crate) trait StageHandler {
     /// Our answer to the caller is committed.
     fn on_caller_answered(&self, _engine: &mut Engine, _call: CallId) {}
 
-    /// How the call ends when the caller hangs up, or the party that was passed on in the caller's
-    /// place. `None` if [`StageHandler::on_leg_ended`] decides that.
+    /// The call's ending when the caller, or a transferee in the caller's role, hangs up. `None` defers to
+    /// [`StageHandler::on_leg_ended`].
     fn caller_hangup_ending(&self, cause: Cause) -> Option<(Disposition, Cause)>;
 
-    /// Another leg has ended, and its row says why. Afterwards an agent without a leg in the call is
-    /// free.
+    /// Another leg has ended, with the cause in its row. Afterwards, an agent with no leg left in the call is released.
     fn on_leg_ended(&self, _engine: &mut Engine, _call: CallId, _leg: &LegRow) {}
 
-    /// A deadline of the call has passed: one of this stage, or of an earlier one.
+    /// A call deadline has expired. It may have been set by an earlier stage.
     fn on_deadline(&self, engine: &mut Engine, call: CallId);
 
-    /// The phone of an outgoing leg has not reacted at all for a while.
+    /// An outbound leg has timed out without any response.
     fn on_no_response(&self, _engine: &mut Engine, _call: CallId, _leg: LegId) {}
 
-    /// The caller has heard all of the tone or announcement that ends the call.
+    /// The stage's tone or announcement has finished playing.
     fn on_playback_finished(&self, _engine: &mut Engine, _call: CallId) {}
 
     fn on_dtmf(&self, _engine: &mut Engine, _call: CallId, _key: DtmfDigit) {}
 
-    /// Something has come from the caller that the call awaits: sound, or the ACK of our answer.
+    /// The caller is confirmed: media, or the ACK of our answer, has arrived.
     fn on_caller_confirmed(&self, _engine: &mut Engine, _call: CallId) {}
 }
 
@@ -103,7 +100,7 @@ pub(crate) fn handler(stage: &Stage) -> &dyn StageHandler {
 pub(crate) fn unanswered_ending(cause: Cause) -> (Disposition, Cause) {
     match cause.status {
         200 | 487 => (Disposition::Abandoned, Cause::CANCELLED),
-        // The node has refused the caller, for example because it was too busy to commit the call in time.
+        // The node rejected the caller, for example because it was too busy to commit the call in time.
         _ if cause == Cause::FAILURE => (Disposition::Failed, cause),
         _ => (Disposition::Abandoned, cause),
     }

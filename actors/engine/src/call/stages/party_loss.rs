@@ -1,4 +1,4 @@
-//! Treatment of a caller whose other party has stopped responding, on hold or in conversation.
+//! Treatment of a caller whose peer has stopped responding, on hold or in conversation.
 
 use strowger_model::call::stage::Stage;
 use strowger_model::call::{CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow};
@@ -48,7 +48,7 @@ impl Engine {
         Some(())
     }
 
-    /// Closes the talk time with this transfer, and makes `peer` the party that is routed.
+    /// Ends the talk time with this transfer, and makes `peer` the routed party.
     fn take_peer_from(&mut self, id: CallId, peer: LegId, transfer: Transfer) {
         if let Some(call) = self.state.calls.get_mut(&id) {
             call.move_leg_first(peer);
@@ -57,7 +57,8 @@ impl Engine {
         self.release_transferor(id);
     }
 
-    /// Gives the caller the lost party's voicemail, or an announcement. `None` if the call is to be cleared instead.
+    /// Sends the caller to the lost party's voicemail, or plays an announcement. `None` if the call should be cleared
+    /// instead.
     pub(super) fn treat_party_loss(&mut self, id: CallId, lost: &LegRow) -> Option<()> {
         let is_lost = lost.cause == Some(Cause::SILENCE) && lost.want == DesiredLegState::Answer;
         if !(is_lost && self.has_level(3)) {

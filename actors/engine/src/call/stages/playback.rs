@@ -1,5 +1,5 @@
-//! The part that all stages have in common in which the exchange plays something to the caller, who talks with
-//! nobody: a tone, an announcement, a text, a recording, or the words of a mailbox.
+//! Shared behaviour of the stages that only play audio to an unbridged caller: a tone, an announcement, TTS, a
+//! recording or voicemail prompts.
 
 use strowger_model::call::stage::TtsPreview;
 use strowger_model::call::{Cause, ConfirmationTone, Disposition};
@@ -9,22 +9,22 @@ use strowger_model::ivr::speech::DtmfDigit;
 use super::StageHandler;
 use crate::Engine;
 
-/// How a call ends that the exchange has answered, by either side.
+/// The ending of a call that the PBX answered, whichever side hangs up.
 pub(crate) const ANSWERED: (Disposition, Cause) = (Disposition::Answered, Cause::NORMAL);
 
-/// How a stage with `PlaybackAudio` ends, and reacts to DTMF.
+/// Ending and DTMF handling for a stage with `PlaybackAudio`.
 pub(crate) trait PlaybackStage {
-    /// How the call ends when the caller hangs up, or has heard all of the last sound.
+    /// The call's ending when the caller hangs up or playback finishes.
     fn ending(&self, _cause: Cause) -> (Disposition, Cause) {
         ANSWERED
     }
 
-    /// True if the call ends behind the sound.
+    /// Whether the call ends when playback finishes.
     fn ends_call(&self) -> bool {
         true
     }
 
-    /// A deadline of the call has passed: one of this stage, or of an earlier one.
+    /// A call deadline has expired. It may have been set by an earlier stage.
     fn on_timeout(&self, _engine: &mut Engine, _call: CallId) {}
 
     fn on_digit(&self, _engine: &mut Engine, _call: CallId, _key: DtmfDigit) {}
@@ -50,8 +50,8 @@ impl<T: PlaybackStage> StageHandler for T {
     }
 }
 
-/// Tells a phone that the call it wanted to pick up is gone.
+/// Signals that the call to be picked up is gone.
 impl PlaybackStage for ConfirmationTone {}
 
-/// Plays a text to an extension that the exchange has called.
+/// Plays a TTS preview to an extension that the PBX has called.
 impl PlaybackStage for TtsPreview {}

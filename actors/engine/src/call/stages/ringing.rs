@@ -1,8 +1,7 @@
-//! Phones of the dialled party ring: those of an extension, or a number beyond a trunk.
+//! The ringing stage: an extension's phones, or a number over a trunk.
 //!
-//! An attempt that fails is followed by the next one: another destination of the trunk, or the
-//! place to which the extension or its phone forwards the call. The call ends when no phone is
-//! left.
+//! A failed attempt is followed by the next trunk destination, or by the forwarding target of the extension or its
+//! phone. The call ends when no target is left.
 
 use strowger_model::call::stage::Ringing;
 use strowger_model::call::{Cause, DesiredLegState, Disposition, LegRole, LegRow};
@@ -57,7 +56,7 @@ impl Engine {
         let Some(call) = call.filter(|call| call.paced_since.is_some() && call.can_wait_for_slot()) else {
             return;
         };
-        // A waiting call does not count for `calls_out`.
+        // A paced call does not count towards `calls_out` while it waits, so check the limit again.
         let station = call.from.extension.clone().map(|extension| (call.tenant.clone(), extension));
         if self.comes_too_late(call) {
             self.fail_call(id, (Disposition::Rejected, Cause::CLOSED));
@@ -68,12 +67,12 @@ impl Engine {
         }
     }
 
-    /// A phone of the dialled party has refused, or could not be reached: the next attempt follows.
+    /// Starts the next attempt after a callee leg was rejected or unreachable.
     pub(crate) fn attempt_failed(&mut self, id: CallId, leg: &LegRow) {
         // An external leg has failed over already.
         let is_trunk = leg.is_outside_party();
         if is_trunk && self.state.emergencies.contains(&id) {
-            // `rules::emergency` dials the next trunk for the calls that are noted here.
+            // The emergency rules dial the next trunk for calls in `undialled`.
             self.state.undialled.insert(id);
             return;
         }
@@ -85,8 +84,8 @@ impl Engine {
         }
     }
 
-    /// A destination has not responded in time: the next one is tried, and this attempt is cancelled. If there
-    /// is no next one, the call goes on waiting for this one.
+    /// Fails over to the next destination after a response timeout, and cancels this attempt. If there is none, the
+    /// call keeps waiting for this one.
     pub(crate) fn attempt_timed_out(&mut self, id: CallId, leg: LegId) {
         let Some(call) = self.state.calls.get(&id) else {
             return;
@@ -100,13 +99,15 @@ impl Engine {
             return;
         };
         if self.state.emergencies.contains(&id) {
-            // The first answer gets the call, so an attempt that might still ring is not cancelled.
+            // The first answer wins, so an attempt that might still ring is not cancelled.
             return self.dial_emergency(id);
         }
 
-        // This leg is marked as ending for a moment, so that limits do not count it against its replacement.
+        // Temporarily mark the leg as ending, so that it does not count against the limits for its replacement.
         self.mark_ending(id, leg, Cause::from_status(408));
         let has_next = self.dial_next_trunk(id, &waiting);
+        // Undo the mark. Without a replacement the leg keeps waiting; with one, the breaker must see a timeout, not a
+        // leg that we cancelled.
         if let Some(row) = self.state.calls.leg_mut(id, leg) {
             row.want = DesiredLegState::Alert;
         }

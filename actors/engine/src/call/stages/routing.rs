@@ -1,13 +1,12 @@
-//! A call is led to where it can be answered: by the number that was dialled, by a menu or flow, by the forward of
-//! an extension, by a ring group that nobody answers, or by a rule of a queue.
+//! Call routing: by dialled number, menu or flow, extension forwarding, ring group fallback, or queue rule.
 //!
-//! Each of these may send the call on to any other, so they stand in one file. Its functions return how the call ends
-//! if there is no way.
+//! These are mutually recursive, so they share one file. Functions that return an optional ending return `Some` when
+//! the call cannot be routed.
 //!
-//! Invariants: no caller is sent round in circles, because each way counts its steps and ends at a limit. A caller who
-//! leaves a queue by rule or key leaves it once, counted as overflowed, with the cause in the call. No setting makes a
-//! call fail that phones could take: a forward that leads nowhere now is passed over, and the phones ring. They also
-//! ring when an emergency service may call back.
+//! Invariants: routing never loops, because each mechanism has a hop limit. A caller who exits a queue by rule or DTMF
+//! does so once, counted as overflowed, with the cause recorded in the call. No setting fails a call that phones could
+//! answer: a forward that is currently unroutable is skipped, and the phones ring. They also ring when an emergency
+//! callback is possible.
 
 use strowger_model::call::data::{Variables, failed_verification};
 use strowger_model::call::stage::{AwaitingAck, Ivr, Stage};
@@ -36,14 +35,14 @@ use crate::call::legs::make_fork_room;
 struct Entry {
     greeting: Option<BlobId>,
     music: Option<BlobId>,
-    /// A place taken up again, and since when the wait counts there.
+    /// A resumed position: its order, and the time from which the wait counts.
     place: Option<(u64, TimeMs)>,
     /// See [`QueueEntry::is_rescue`].
     is_rescue: bool,
 }
 
 impl Engine {
-    /// Takes a new call where its number leads. Returns how it ends if it cannot go there.
+    /// Routes a new call to its destination. Returns the call's ending on failure.
     pub(crate) fn route_call(
         &mut self,
         id: CallId,
@@ -89,7 +88,7 @@ impl Engine {
                 None
             }
             Destination::Code(FeatureCode::NextTask, extension) => {
-                // Tasks are rows on disk, which are written by the end of the command.
+                // Tasks are on-disk rows, so the request is deferred to the end of the command.
                 self.state.batch.tasks.asks.push((id, (tenant, extension)));
                 None
             }
@@ -125,7 +124,7 @@ impl Engine {
     /// call ends, after an announcement if it was answered.
     pub(crate) fn fail_call(&mut self, id: CallId, ending: (Disposition, Cause)) {
         if ending.0 == Disposition::Answered {
-            // The site hangs up on purpose.
+            // A deliberate hangup, as configured by the site.
             return self.clear_call(id, ending);
         }
         if let Some((menu, before)) = self.prepare_menu_return(id)
@@ -137,8 +136,8 @@ impl Engine {
         }
     }
 
-    /// A call has just entered a queue: notes the estimated wait, and sends the caller on when the
-    /// queue takes nobody.
+    /// Applies the queue's entry rules: stores the estimated wait, and overflows the caller if the queue is full or
+    /// unstaffed.
     fn settle_in(&mut self, id: CallId) {
         let Some((queue, place)) = self.queue_and_position(id) else {
             return;
@@ -154,6 +153,7 @@ impl Engine {
             visit.expected_ms = expected_ms;
             visit.advert = treatment.advert.map(|(_, blob)| blob);
         }
+        // The count includes this call, which has already entered the queue.
         let waiting = self.waiting_count(&queue);
         let has_room = self.has_guest_capacity(id, &queue);
         match treatment.max_length {
@@ -176,7 +176,7 @@ impl Engine {
         }
     }
 
-    /// Sends a waiting caller on; the caller leaves the queue as overflowed.
+    /// Removes a waiting caller from the queue as overflowed, and routes them to `target`.
     pub(crate) fn overflow_call(&mut self, id: CallId, target: &Target, why: ExitCause) {
         let now = self.state.meta.now;
         let Some((queue, _)) = self.queue_and_position(id) else {
@@ -199,11 +199,12 @@ impl Engine {
             ("to", target.to_string().into()),
         ];
         self.event("call.overflowed", id, fields);
+        // Queues may overflow to each other in a cycle.
         if rounds > limits::EXITS_PER_CALL {
             return self.fail_call(id, (Disposition::Overflowed, Cause::CONGESTION));
         }
         if let Target::Queue(name) = target {
-            // The turn there is that of the arrival.
+            // The position in the new queue is based on the call's arrival.
             return self.enter_other_queue(id, name.clone());
         }
         if let Some(call) = self.state.calls.get_mut(&id) {
@@ -214,7 +215,7 @@ impl Engine {
         }
     }
 
-    /// Takes a call where it was forwarded. False if it cannot go there, which is noted and changes nothing else.
+    /// Routes a forwarded call. Returns false if it cannot be routed, which is recorded and has no other effect.
     pub(crate) fn forward_to(&mut self, id: CallId, forwarded: &ForwardInfo) -> bool {
         let before = self.state.batch.events.len();
         if !self.go_on(id, forwarded) {
@@ -227,7 +228,7 @@ impl Engine {
             ("why", forwarded.why.as_str().into()),
         ];
         self.event("call.forwarded", id, fields);
-        // This step is told before those that follow from it.
+        // Emit this event ahead of those that the forward caused.
         if let Some(own) = self.state.batch.events.get_mut(before..) {
             own.rotate_right(1);
         }
@@ -256,12 +257,13 @@ impl Engine {
                 }
                 goes
             }
-            // That queue has sent the caller here within this command.
+            // Prevent a loop: that queue overflowed the caller in this same command.
             Destination::Queue { queue, .. } if self.has_just_left_queue(id, &queue) => false,
             Destination::Queue { queue, greeting, music } => {
                 self.send_to_queue(id, queue, (greeting, music), Some(forwarded)).is_none()
             }
             Destination::Group(group) => {
+                // A failed forward must have no effect, but `ring_group` may change these fields before it fails.
                 let call = self.state.calls.get(&id);
                 let before = call.map(|call| (call.stage.clone(), call.outside.clone()));
                 let goes = self.ring_group(id, group, Some(forwarded)).is_none();
@@ -281,8 +283,7 @@ impl Engine {
                 self.cancel_ringing_legs(id);
                 self.route_to_ivr(id, script).is_none()
             }
-            // A call is parked, or taken to a conference room, by a person and not by a phone that
-            // nobody answers.
+            // Parking and conferencing require a user action; they are not valid forwarding targets.
             Destination::Emergency { .. }
             | Destination::Code(..)
             | Destination::Parking(_)
@@ -291,8 +292,7 @@ impl Engine {
         }
     }
 
-    /// Sends a caller for whom phones rang into a queue. Returns how the call ends if that is not
-    /// possible.
+    /// Moves a ringing call into a queue. Returns the call's ending on failure.
     fn send_to_queue(
         &mut self,
         id: CallId,
@@ -319,9 +319,9 @@ impl Engine {
         None
     }
 
-    /// Takes a call into the mailbox of an extension that such calls do not reach. False if it has none.
+    /// Routes a call that an extension cannot take to its voicemail. Returns false if no voicemail applies.
     pub(crate) fn reach_mailbox(&mut self, id: CallId, key: &TenantKey<Extension>, when: ForwardWhen) -> bool {
-        // A party that was passed on comes back to the one that did so, who may only have wanted to ask.
+        // A transferee is recalled to the transferor, who may only have wanted to consult.
         let call = self.state.calls.get(&id);
         let comes_back = call.is_some_and(|call| self.recalls_before_voicemail(call));
         let is_meant = when != ForwardWhen::Always && self.has_mailbox(key);
@@ -337,9 +337,8 @@ impl Engine {
         is_routed
     }
 
-    /// Rings the phones of an extension, or goes where it forwards the call. `via` says how the
-    /// call came to this extension, if it was forwarded. Returns how the call ends if there is no
-    /// way.
+    /// Rings an extension's phones, or follows its forwarding. `via` is the forwarding chain so far, if any. Returns
+    /// the call's ending on failure.
     pub(crate) fn route_to_extension(
         &mut self,
         id: CallId,
@@ -377,8 +376,8 @@ impl Engine {
         refused
     }
 
-    /// Takes a call where an extension forwards such calls, or else into its mailbox. False if it has none,
-    /// and forwards nothing.
+    /// Follows an extension's forwarding for condition `when`, falling back to its voicemail. Returns false if neither
+    /// applies.
     pub(crate) fn try_forward(
         &mut self,
         id: CallId,
@@ -392,7 +391,7 @@ impl Engine {
         forwarded.is_some_and(|forwarded| self.forward_to(id, &forwarded)) || self.reach_mailbox(id, key, when)
     }
 
-    /// Rings a group for a call. Returns how the call ends if there is no way.
+    /// Rings a ring group. Returns the call's ending on failure.
     pub(crate) fn ring_group(
         &mut self,
         id: CallId,
@@ -403,7 +402,7 @@ impl Engine {
         self.ring_members(id, group)
     }
 
-    /// Rings those members whose turn it is, or leaves the group when no member is left.
+    /// Rings the group's next members, or takes its fallback if none is left.
     pub(crate) fn ring_members(&mut self, id: CallId, mut group: GroupRing) -> Option<(Disposition, Cause)> {
         let tenant = self.state.calls.get(&id)?.tenant.clone();
         let site = self.site(&tenant);
@@ -427,7 +426,7 @@ impl Engine {
                 }
             };
             if self.can_ring_member(id, &key) {
-                // Beside a phone that may be switched off, the next one rings at the same time.
+                // If this phone may be offline, ring the next member in parallel.
                 is_full = spec.ring == RingOrder::InTurn && !self.is_unresponsive(&key);
                 let targets = self.extension_targets(&key);
                 turn.push((key.1, targets));
@@ -446,7 +445,7 @@ impl Engine {
         None
     }
 
-    /// Takes a call where a group leads that nobody has answered.
+    /// Routes an unanswered group call to the group's fallback target.
     fn leave_group(
         &mut self,
         id: CallId,
@@ -476,7 +475,7 @@ impl Engine {
                 self.cancel_ringing_legs(id);
                 self.route_to_ivr(id, script.clone())
             }
-            // The call came from there.
+            // That extension forwarded the call here.
             Some(Target::Extension(extension)) if is_forwarder(forwarded, extension) => {
                 Some((Disposition::NoAnswer, Cause::NO_ANSWER))
             }
@@ -491,8 +490,8 @@ impl Engine {
         }
     }
 
-    /// Sends the first party of a call to a menu, flow or mailbox. If that leads nowhere, the call ends, unless
-    /// the party was just passed on and can come back: then this returns why it should.
+    /// Routes the caller to a menu, flow or mailbox. On failure the call ends, unless it is a transfer that can be
+    /// recalled, in which case the ending is returned.
     pub(crate) fn route_to_ivr(&mut self, id: CallId, script: Script) -> Option<(Disposition, Cause)> {
         let ending = self.enter_ivr(id, script)?;
         let may_return = self.state.calls.get(&id).is_some_and(CallRow::is_transferring);
@@ -503,14 +502,13 @@ impl Engine {
         None
     }
 
-    /// The first party of a call comes to a menu, flow or mailbox. Returns how the call ends if that leads
-    /// nowhere.
+    /// Enters a menu, flow or mailbox. Returns the call's ending on failure.
     pub(crate) fn enter_ivr(&mut self, id: CallId, script: Script) -> Option<(Disposition, Cause)> {
         let call = self.state.calls.get_mut(&id)?;
-        // Phones may ring in vain between two menus, again and again.
+        // Unanswered legs can accumulate when a caller keeps returning to menus.
         make_fork_room(call);
         let (tenant, heard) = (call.tenant.clone(), call.prompts);
-        // An extension may forward its calls to the flow from which they come.
+        // Guard against loops: an extension may forward calls back to the flow that they came from.
         let (last, times) = self.state.batch.guided;
         let times = if last == id { times + 1 } else { 1 };
         self.state.batch.guided = (id, times);
@@ -527,6 +525,7 @@ impl Engine {
             return Some((Disposition::Failed, Cause::UNKNOWN_NUMBER));
         };
         let call = self.state.calls.get(&id)?;
+        // A caller ID that failed verification may be spoofed, so the flow must not look it up.
         let caller = lookup_number(self.served_party(call)).filter(|_| !failed_verification(&call.data.variables));
         let station = self.served_party(call).extension;
         let client = call
@@ -542,8 +541,7 @@ impl Engine {
         self.advance_ivr(id, run, next)
     }
 
-    /// The next prompt is played, something is looked up, or the caller leaves. Returns how the call ends
-    /// if there is no way.
+    /// Executes the next IVR action: a prompt, a lookup or an exit. Returns the call's ending on failure.
     pub(crate) fn advance_ivr(&mut self, id: CallId, run: ScriptRun, next: IvrAction) -> Option<(Disposition, Cause)> {
         let now = self.state.meta.now;
         self.detect_flow_opt_out(id, &run);
@@ -571,7 +569,7 @@ impl Engine {
         match (next, guided) {
             (IvrAction::Hears | IvrAction::LooksUp | IvrAction::Speaks | IvrAction::Bot, Some(guided)) => {
                 let name = run.script.to_string();
-                // The call may lead to a phone, so it is not answered before there is something to hear.
+                // The call may yet be routed to a phone, so do not answer until there is audio to play.
                 let hears = guided.asks.is_none();
                 call.stage = Stage::Ivr(Box::new(guided));
                 call.open_bot_session();
@@ -593,15 +591,15 @@ impl Engine {
         }
     }
 
-    /// The same, and fails the call if there is no way.
+    /// Like `advance_ivr`, but fails the call on error.
     pub(crate) fn continue_ivr(&mut self, id: CallId, run: ScriptRun, next: IvrAction) {
         if let Some(ending) = self.advance_ivr(id, run, next) {
             self.fail_call(id, ending);
         }
     }
 
-    /// The site does not have the menu or flow any more: the caller goes where the dialled number leads
-    /// now. Returns how the call ends if that is nowhere.
+    /// Re-routes the dialled number, because its menu or flow was removed from the site. Returns the call's ending on
+    /// failure.
     fn dial_anew(&mut self, id: CallId) -> Option<(Disposition, Cause)> {
         let until = self.state.meta.now.plus(limits::EXTENSION_RING_MS);
         let call = self.state.calls.get(&id)?;
@@ -624,8 +622,7 @@ impl Engine {
         self.route_call(id, destination, None)
     }
 
-    /// Takes a caller to a destination that the site names, out of a queue, menu or flow. Returns how
-    /// the call ends if nobody is there.
+    /// Routes a caller from a queue, menu or flow to a configured target. Returns the call's ending on failure.
     pub(crate) fn route_to_target(&mut self, id: CallId, target: &Target) -> Option<(Disposition, Cause)> {
         let until = self.state.meta.now.plus(limits::EXTENSION_RING_MS);
         let call = self.state.calls.get_mut(&id)?;
@@ -633,7 +630,7 @@ impl Engine {
         let tenant = call.tenant.clone();
         let has_waited = call.transfers.is_empty() && !call.exits.is_empty();
         match target {
-            // The caller keeps the turn, as on the direct way from one queue to another.
+            // The caller keeps their position, as in a direct queue-to-queue overflow.
             Target::Queue(queue) if has_waited => {
                 self.enter_other_queue(id, queue.clone());
                 None
@@ -684,8 +681,8 @@ impl Engine {
 
     fn enter_queue(&mut self, id: CallId, queue: QueueName, entry: Entry) {
         let now = self.state.meta.now;
-        // Ids rise with the log. A caller who comes later than the call has a place behind those
-        // who have come meanwhile.
+        // Ids increase with the log. A call that enters the queue after its arrival gets a new order id, behind those
+        // who joined in the meantime.
         let is_new = id.index() == self.state.meta.index;
         let place = entry.place;
         let (mut order, mut since) = place.unwrap_or_else(|| (if is_new { id.0 } else { self.mint_id() }, now));
@@ -700,7 +697,7 @@ impl Engine {
         };
         let mut priority = call.priority.saturating_sub(put_back);
         if let Some(kept) = kept {
-            // The caller was to be called back in this queue, and takes the place of the callback.
+            // The caller had a callback pending in this queue, and inherits its position.
             (order, since) = (order.min(kept.0), since.min(kept.1));
             priority = kept.2;
         }
@@ -737,13 +734,13 @@ impl Engine {
             self.reserve_for_agent(id, &agent);
         }
         self.settle_in(id);
-        // A caller who is sent on at once, such as by a full queue, keeps the callback.
+        // A caller who overflows immediately, for example from a full queue, keeps their callback.
         if self.is_waiting_in(id, &key.1) {
             self.supersede_callback(id);
         }
     }
 
-    /// A caller goes on from one queue to another; the turn there is that of the arrival.
+    /// Moves a caller to another queue, at a position based on the call's arrival.
     pub(crate) fn enter_other_queue(&mut self, id: CallId, queue: QueueName) {
         let Some(call) = self.state.calls.get(&id) else {
             return;
@@ -763,7 +760,7 @@ impl Engine {
         self.enter_queue(id, queue, entry);
     }
 
-    /// A customer called back enters the queue at the place of the callback.
+    /// Queues a called-back customer at the callback's position.
     pub(crate) fn enter_queue_at(&mut self, id: CallId, queue: QueueName, music: Option<BlobId>, place: (u64, TimeMs)) {
         let entry = Entry { greeting: None, music, place: Some(place), is_rescue: false };
         self.enter_queue(id, queue, entry);

@@ -1,9 +1,10 @@
-//! Work on a talk that is not finished: the case and the next call that an agent has begun to write.
+//! Wrap-up drafts: the case and follow-up call that an agent has started to fill in.
 //!
-//! It stands in the agent's row, so it outlives the agent's screen and any node. The end of the talk writes it. If the
-//! agent leaves the talk without that, it is written then: no complaint is lost because a browser was closed.
+//! A draft is stored in the agent's row, so it survives the loss of the desktop or of any node. Submitting the wrap-up
+//! commits it. If the agent leaves the call without submitting, it is committed then, so that closing a browser never
+//! loses a complaint.
 //!
-//! Invariant: an agent has a draft about one talk only, and none about a talk that is over and wrapped up.
+//! Invariant: an agent has at most one draft, and none for a call that has ended and been wrapped up.
 
 use strowger_model::acd::agent::{AgentActivity, AgentRow};
 use strowger_model::call::{CallRow, LegRole};
@@ -21,9 +22,8 @@ use crate::Engine;
 use crate::desktop::wrap_up::next_call::link_to_call;
 
 impl Engine {
-    /// Keeps what an agent has begun to write about a talk. It is checked as if it were the end of the talk, so that the
-    /// agent learns of a mistake while there is time. The last words may come when the talk is over already: they are
-    /// written at once.
+    /// Saves a draft. It is validated like a submission, so that the agent sees errors in time to fix them. A draft
+    /// that arrives after the agent has left the call is committed immediately.
     pub(crate) fn save_wrap_up_draft(
         &mut self,
         rows: &mut dyn Rows,
@@ -41,7 +41,7 @@ impl Engine {
         }
         let row = self.state.agents.get_mut_quietly(key);
         let before = row.and_then(|row| row.workplace.draft.take());
-        // The trail has the beginning, and not each of the words.
+        // The audit log records only the first save of a draft.
         let goes_on = before.as_ref().is_some_and(|one| one.call == draft.call);
         self.state.batch.is_continued = goes_on;
         if let Some(other) = before.filter(|_| !goes_on) {
@@ -55,8 +55,7 @@ impl Engine {
         Ok(Reply::Done)
     }
 
-    /// The end of a talk says itself what becomes of the case, or of the next call: the draft of it does not count any
-    /// more.
+    /// Discards the parts of the draft (case, follow-up call) that a submission replaces.
     pub(super) fn supersede_draft(
         &mut self,
         tenant: &TenantId,
@@ -76,7 +75,7 @@ impl Engine {
         draft.take_if(|own| own.is_empty());
     }
 
-    /// Notes that everybody has left a call, whether or not the ends of its legs were told.
+    /// Flags the drafts of all agents on a finished call, whether or not each leg's end was reported.
     pub(crate) fn mark_call_drafts_pending(&mut self, call: &CallRow) {
         for leg in &call.legs {
             let agent = match &leg.role {
@@ -89,7 +88,7 @@ impl Engine {
         }
     }
 
-    /// Writes the draft of an agent who has left the talk.
+    /// Commits the agent's draft if the agent has left its call.
     pub(crate) fn finish_draft(&mut self, rows: &mut dyn Rows, key: &TenantKey<AgentId>) {
         let agent = self.state.agents.get(key);
         let call = agent.and_then(|agent| Some(agent.workplace.draft.as_ref()?.call));
@@ -102,15 +101,15 @@ impl Engine {
         }
     }
 
-    /// Writes a draft. Nobody is there to correct it: what cannot be written any more is left out. A call that was
-    /// promised for a time that is over by now is due at once.
+    /// Commits a draft on a best-effort basis: parts that are no longer valid are dropped, since the agent cannot
+    /// correct them. A follow-up call whose time has passed becomes due immediately.
     pub(crate) fn write_draft(
         &mut self,
         rows: &mut dyn Rows,
         (tenant, agent): &TenantKey<AgentId>,
         draft: WrapUpDraft,
     ) {
-        // Its writer is the agent, also if time or a supervisor has ended wrap-up.
+        // The agent is the author, even if a timeout or a supervisor ended wrap-up.
         let author = self.state.batch.author.replace(agent.to_string());
         let soon = self.state.meta.now.plus(1);
         if let Some(change) = draft.case {
@@ -132,8 +131,8 @@ impl Engine {
         self.state.batch.author = author;
     }
 
-    /// The change that a new case is if it was opened from the same call before: by the outcome, from a draft, or by a
-    /// request whose answer was lost. Two cases of a kind are the same one if the subject of one begins like the other.
+    /// Turns a new case into an edit if this call has already opened it: through the outcome, a draft, or a request
+    /// whose response was lost. Two cases of the same kind match if one subject is a prefix of the other.
     pub(super) fn deduplicate_case(&self, rows: &dyn Rows, tenant: &TenantId, change: CaseChange) -> CaseChange {
         let CaseChange::Open(new) = &change else {
             return change;
@@ -144,7 +143,7 @@ impl Engine {
         let since = self.call_started_at(rows, call);
         let is_same = |case: &Case| {
             let (old, subject) = (&case.content.subject, &new.subject);
-            // An older one may be that for which the agent has called.
+            // A case that predates the call may be the reason the agent called.
             let is_own = case.calls.first() == Some(&call) && case.opened_at >= since;
             let begins = subject.starts_with(old.as_str()) || old.starts_with(subject.as_str());
             is_own && case.is_open() && begins && case.content.kind == new.kind
@@ -169,7 +168,7 @@ impl Engine {
         })
     }
 
-    /// When a call began: what was written since then may have been written in it.
+    /// The call's start time. Anything written since may have been written during the call.
     pub(crate) fn call_started_at(&self, rows: &dyn Rows, id: CallId) -> TimeMs {
         if let Some(call) = self.state.calls.get(&id) {
             return call.started_at;
@@ -177,7 +176,7 @@ impl Engine {
         self.ended_call_cdr(rows, id).map_or(self.state.meta.now, |cdr| cdr.started_at)
     }
 
-    /// True while an agent is in a call, or wraps it up.
+    /// Whether the agent is on the call or wrapping it up.
     fn works_on(&self, key: &TenantKey<AgentId>, id: CallId) -> bool {
         let Some(agent) = self.state.agents.get(key) else {
             return false;
@@ -210,7 +209,7 @@ impl Engine {
     }
 }
 
-/// The same change with dates that are still to come: a call back is due at once, and an end that is over is left out.
+/// Fixes past dates: a past callback becomes due immediately, and a past due date is dropped.
 fn with_dates_from(change: CaseChange, soon: TimeMs) -> CaseChange {
     let ahead = |due: &TimeMs| *due >= soon;
     match change {
@@ -221,7 +220,7 @@ fn with_dates_from(change: CaseChange, soon: TimeMs) -> CaseChange {
         }),
         CaseChange::Edit(edit) => CaseChange::Edit(CaseEdit {
             due: edit.due.filter(ahead),
-            // 0 says that there is no call to be made any more.
+            // 0 cancels the callback.
             call_back: edit.call_back.map(|at| match at {
                 TimeMs(0) => at,
                 at => at.max(soon),
@@ -231,7 +230,7 @@ fn with_dates_from(change: CaseChange, soon: TimeMs) -> CaseChange {
     }
 }
 
-/// The same change without dates: the case may have been closed meanwhile.
+/// Strips the dates, since the case may have been closed in the meantime.
 fn without_dates(change: CaseChange) -> CaseChange {
     match change {
         CaseChange::Open(new) => CaseChange::Open(NewCase { due: None, call_back: None, ..new }),

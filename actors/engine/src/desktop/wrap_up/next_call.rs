@@ -1,4 +1,4 @@
-//! The next call that an agent promises at the end of a talk. It becomes a task of a campaign.
+//! The follow-up call that an agent schedules at wrap-up. It becomes a campaign task.
 
 use strowger_model::command::Rejection;
 use strowger_model::crm::case::{CaseChange, CaseEdit, NewCase};
@@ -13,22 +13,22 @@ use crate::Engine;
 use crate::desktop::outcomes::check_text;
 use crate::outbound::call_list::PlannedTask;
 
-/// The next call with a customer. Nothing refuses it any more.
+/// A validated follow-up call.
 pub(crate) enum NextCall {
-    /// The task of the talk goes on.
+    /// Reschedules the call's own task.
     Again {
         task: TaskId,
         at: TimeMs,
         agent: Option<AgentId>,
-        /// The reason; empty if it stays as it was.
+        /// Empty to keep the current reason.
         why: String,
     },
-    /// There is a task of its own for it.
+    /// Creates a new task.
     New(PlannedTask),
 }
 
 impl Engine {
-    /// Checks the next call with a customer, on which an agent has agreed in a call.
+    /// Validates a follow-up call agreed with the customer.
     pub(crate) fn plan_next_call(
         &self,
         rows: &dyn Rows,
@@ -37,7 +37,7 @@ impl Engine {
     ) -> Result<NextCall, Rejection> {
         let own = self.task_in(rows, call);
         let Some(own) = own.filter(|own| own.campaign == wish.campaign) else {
-            // This one may have been removed since the call.
+            // The customer may have been deleted since the call.
             let customer = wish.customer.clone();
             let customer = customer.filter(|id| read_customer(rows, tenant, id).is_some());
             let planned = self.plan_task(rows, tenant, NewTask { customer, ..wish })?;
@@ -55,7 +55,7 @@ impl Engine {
                 self.add_planned_task(rows, tenant, planned);
             }
             NextCall::Again { task, at, agent, why } => {
-                // The case of the talk may have changed it.
+                // Re-read the task, since writing the call's case may have changed it.
                 let Some(mut task) = read_task(rows, tenant, task) else {
                     return;
                 };
@@ -74,7 +74,7 @@ impl Engine {
         self.ended_call_cdr(rows, id)?.task
     }
 
-    /// A customer has agreed on a time for the next call: in the talk that goes on, or in the last one.
+    /// Reschedules a task to the time agreed with the customer in the current or last call.
     pub(crate) fn reschedule_task(
         &mut self,
         rows: &mut dyn Rows,
@@ -94,7 +94,7 @@ impl Engine {
     }
 }
 
-/// A change of a case that names the talk in which it was made.
+/// Links a case change to the call in which it was made.
 pub(crate) fn link_to_call(change: CaseChange, (call, agent): &(CallId, Option<AgentId>)) -> CaseChange {
     match change {
         CaseChange::Open(new) => CaseChange::Open(NewCase { call: Some(*call), agent: agent.clone(), ..new }),

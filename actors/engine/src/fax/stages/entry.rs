@@ -10,7 +10,7 @@ use strowger_model::limits;
 use crate::Engine;
 
 impl Engine {
-    /// Answers a call with the modem. Returns how the call ends if that is not possible.
+    /// Answers a call with the fax modem. On failure, returns the ending for the call.
     pub(crate) fn answer_fax(&mut self, id: CallId, line: String) -> Option<(Disposition, Cause)> {
         let call = self.state.calls.get(&id)?;
         let leg = call.caller()?.id;
@@ -44,7 +44,7 @@ impl Engine {
         self.state.set_deadline(until, Deadline::Call(id));
     }
 
-    /// Notes the end of a call for the outbox, if it was an outbound fax.
+    /// Reports the end of an outbound fax call to the outbox.
     pub(crate) fn record_fax_end(&mut self, id: CallId, ending: (Disposition, Cause)) {
         if let Some(fax) = self.state.calls.get(&id).and_then(CallRow::fax)
             && let Some(attempt) = fax.attempt

@@ -24,7 +24,7 @@ impl StageHandler for FaxCall {
         if self.leg == Some(leg.id) {
             engine.clear_call(call, ANSWERED);
         } else if self.leg.is_none() {
-            // A redirect could lead a document anywhere, and out of this stage.
+            // Ignore redirects: they could send the document anywhere, and take the call out of this stage.
             if let Some(row) = engine.state.calls.get_mut(&call) {
                 row.forward = None;
             }

@@ -1,4 +1,4 @@
-//! A caller who talks to a voice bot. The row names the bot and has its data, so a new owner can reconnect.
+//! Voice bot sessions. The call row holds the bot's name and data, so a new owner can reconnect.
 
 use strowger_model::call::stage::Stage;
 use strowger_model::call::{Cause, Disposition};
@@ -12,7 +12,7 @@ use strowger_model::site::{IvrTarget, Site, Target};
 use crate::Engine;
 
 impl Engine {
-    /// Attaches a bot's data, and continues the flow if its session is over. A report of an earlier step changes nothing.
+    /// Attaches a bot's data, and continues the flow if its session has ended. Reports for earlier steps are ignored.
     pub(crate) fn bot_reported(&mut self, id: CallId, (leg, prompt): (LegId, u32), report: BotReport) -> Option<()> {
         let call = self.state.calls.get(&id).filter(|call| call.caller().is_some_and(|caller| caller.id == leg))?;
         let ivr = call.ivr().filter(|ivr| ivr.run.prompt == prompt)?;
@@ -73,7 +73,8 @@ impl Engine {
     }
 }
 
-/// The extension, queue or number's target that `to` names. A bot has no extension whose rights allow other calls.
+/// Resolves `to` to an extension, a number's target or a queue. A bot has no extension whose permissions would allow
+/// other destinations.
 pub(crate) fn internal_target(site: &Site, to: &str) -> Option<Target> {
     let extension = Extension::from(to.strip_prefix("extension:").unwrap_or(to));
     if site.extensions.contains_key(&extension) {

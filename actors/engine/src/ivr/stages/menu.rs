@@ -1,9 +1,8 @@
-//! The caller is in a menu or flow: hears a prompt, and answers it with keys. The site says what comes
-//! next ([`script`](strowger_model::ivr::flow)).
+//! The IVR stage: the caller is played a prompt and responds with DTMF. The site's [`flow`](strowger_model::ivr::flow)
+//! determines the next step.
 //!
-//! Invariants: the row says which prompt the caller hears, and what was typed so far, so that another node
-//! puts the same question again and goes on from there; secret digits are never committed. The same holds for
-//! what is looked up while the caller waits.
+//! Invariants: the row holds the current prompt and the digits collected so far, so that after a failover another node
+//! replays the prompt and continues; the same applies to a lookup in progress. Secure digits are never committed.
 
 use strowger_model::call::stage::{Ivr, Stage, VoiceCapture};
 use strowger_model::call::{Cause, Disposition};
@@ -37,8 +36,7 @@ impl Engine {
         let Some((call, guided)) = call.and_then(|call| Some((call, call.ivr()?))) else {
             return;
         };
-        // An answer to an earlier prompt may come twice. While the second copy of a recording is awaited, no
-        // key changes that.
+        // Input for an earlier prompt may be a duplicate. DTMF is ignored while a recording is being replicated.
         if guided.run.prompt != prompt || guided.run.take == RecordPhase::Saves {
             return;
         }
@@ -74,7 +72,7 @@ impl Engine {
         self.continue_ivr(id, run, next);
     }
 
-    /// The caller has typed a part of an answer. Another node goes on with it if this one dies.
+    /// Saves partially entered digits, so that they survive a failover.
     pub(crate) fn save_partial_digits(&mut self, id: CallId, (leg, prompt): (LegId, u32), digits: String) {
         let Some(call) = self.state.calls.get_mut_quietly(&id) else {
             return;
@@ -89,14 +87,14 @@ impl Engine {
         }
     }
 
-    /// The caller has answered a prompt of a mailbox, or has let it pass. False if the caller is in none.
+    /// Handles input or a timeout at a voicemail prompt. Returns false if the call is not in voicemail.
     fn mailbox_answered(&mut self, id: CallId, (leg, prompt): (LegId, u32), answer: &MenuAnswer) -> bool {
         let call = self.state.calls.get(&id);
         let Some(call) = call.filter(|call| call.mailbox().is_some()) else {
             return false;
         };
         let is_callers = call.caller().is_some_and(|first| first.id == leg);
-        // An answer to an earlier prompt may come twice.
+        // Input for an earlier prompt may be a duplicate.
         if is_callers && call.prompts == prompt {
             match call.stage.clone() {
                 Stage::VoicemailDeposit(leaving) => {
@@ -112,8 +110,8 @@ impl Engine {
         true
     }
 
-    /// Two nodes have what the caller has spoken, or that could not be reached in time. `is_silent` says that
-    /// the recording has no speech.
+    /// The caller's recording has been replicated to two nodes, or replication timed out. `is_silent` means that it
+    /// contains no speech.
     pub(crate) fn audio_replicated(&mut self, id: CallId, recording: RecordingId, (is_safe, is_silent): (bool, bool)) {
         let call = self.state.calls.get(&id).filter(|call| {
             let saves = call.replicating_recording();
@@ -151,8 +149,8 @@ impl Engine {
         }
     }
 
-    /// The sound of a caller's words is safe, or could not be saved in time. If there is nothing but
-    /// silence in it, it is dropped, and the caller has said nothing.
+    /// A spoken answer has been replicated, or replication timed out. A silent recording is discarded and counts as no
+    /// input.
     fn words_kept(&mut self, id: CallId, guided: Ivr, is_silent: bool) {
         let Some(spoken) = &guided.spoken else {
             return;

@@ -1,4 +1,4 @@
-//! IVR: the stages of a call.
+//! IVR call stages.
 
 pub(crate) mod bot;
 mod menu;

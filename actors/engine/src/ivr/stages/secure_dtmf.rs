@@ -1,11 +1,12 @@
-//! Somebody types secret digits in the middle of a talk, such as the number of a card. The other party has asked for
-//! them, by a code or at a screen, and hears nothing of it.
+//! Secure DTMF capture during a call, such as for a card number. The other party requests it by feature code or from
+//! the desktop, and does not hear the digits.
 //!
-//! The one who types hears the question, and the other one music. Then a tone tells the other one whether the digits
-//! were right, and both talk on. Nothing is recorded meanwhile, because nobody talks.
+//! The party entering the digits is played the prompt, and the requester music on hold. A tone then signals to the
+//! requester whether the digits were valid, and the call resumes. Nothing is recorded in the meantime, because the
+//! parties are not bridged.
 //!
-//! Invariants: the digits are never committed; the row has the question, so that another node puts it again if this
-//! one dies; if one of the two hangs up, the call ends as any talk does.
+//! Invariants: the digits are never committed; the row holds the prompt, so that another node replays it after a
+//! failover; if either party hangs up, the call ends like any bridged call.
 
 use strowger_model::call::stage::{Bridged, SecureDtmf, Stage};
 use strowger_model::call::{CallRow, Cause, Disposition, LegRow};
@@ -48,8 +49,8 @@ impl StageHandler for SecureDtmf {
 }
 
 impl Engine {
-    /// A phone has dialled a code in a talk. If it belongs to secret digits, the other party is asked for them, or
-    /// the question is taken back.
+    /// Handles an in-call feature code: a secure DTMF code starts a capture, and any code from the requester cancels
+    /// it.
     pub(crate) fn handle_secure_dtmf_code(&mut self, id: CallId, leg: LegId, code: &str) {
         let call = self.state.calls.get(&id);
         if call.is_some_and(|call| call.secure_dtmf_requester() == Some(leg)) {
@@ -63,8 +64,8 @@ impl Engine {
         }
     }
 
-    /// An agent asks for secret digits by command; without one, the called party does rather than the caller.
-    /// Without a name, the only ones of the site are meant.
+    /// Starts a secure DTMF capture by command. Without an agent, the callee is preferred as the requester. The name
+    /// may be omitted if the site defines only one secret.
     pub(crate) fn secure_dtmf_by_command(
         &mut self,
         tenant: &TenantId,
@@ -108,7 +109,7 @@ impl Engine {
         let asked = call.and_then(|call| {
             let spec = self.secret_spec(call, &name)?;
             let types = call.peers(leg).next()?.id;
-            // If there is never a result, the record says at least that somebody has asked.
+            // Ensures that the CDR shows the request even if no result follows.
             let entry = self.secret_entry(call, (Some(leg), name.as_str()), SecureDtmfOutcome::Unfinished);
             Some((types, spec.sound, spec.wait_ms, entry))
         });
@@ -138,7 +139,7 @@ impl Engine {
         self.event("call.secret_asked", id, [("secret", Value::from(name))]);
     }
 
-    /// A party has typed secret digits, or nothing. False if none was asked for them.
+    /// Handles digits or a timeout during a secure DTMF capture. Returns false if none is in progress.
     pub(crate) fn handle_secure_dtmf_input(
         &mut self,
         id: CallId,
@@ -161,7 +162,7 @@ impl Engine {
                 SecureDtmfOutcome::Invalid
             }
         };
-        // Nobody can say more about unchecked digits if they are typed again.
+        // Re-entering digits that could not be checked would not help.
         let is_asked_again = matches!(outcome, SecureDtmfOutcome::Missing | SecureDtmfOutcome::Invalid);
         let spec = self.secret_spec(call, &confiding.secret);
         let tries = spec.map_or(0, |spec| spec.tries);
@@ -179,7 +180,7 @@ impl Engine {
         true
     }
 
-    /// A question for secret digits as the record of the call has it. The far end of the leg `asks` has put it.
+    /// Builds the CDR entry for a capture requested on the `requester` leg.
     fn secret_entry(
         &self,
         call: &CallRow,
@@ -196,7 +197,7 @@ impl Engine {
         }
     }
 
-    /// It is known whether secret digits were right. The party that has asked for them is told by a tone.
+    /// Records the validation result, which a tone signals to the requester.
     fn secret_known(&mut self, id: CallId, outcome: SecureDtmfOutcome) {
         let until = self.state.meta.now.plus(limits::SECRET_TOLD_MS);
         let entry = self.state.calls.get(&id).and_then(|call| {
@@ -221,14 +222,14 @@ impl Engine {
         self.event("call.secret_given", id, fields);
     }
 
-    /// The two hear each other again: secret digits were typed, or nobody waits for them any more.
+    /// Re-bridges the parties after a capture has completed or been cancelled.
     pub(crate) fn end_secure_dtmf(&mut self, id: CallId) {
         let now = self.state.meta.now;
         if let Some(call) = self.state.calls.get_mut(&id)
             && let Stage::SecureDtmf(confiding) = &call.stage
         {
             call.stage = Stage::bridged(confiding.far);
-            // A phone may have begun to hold meanwhile.
+            // A party may have put the call on hold in the meantime.
             call.update_hold_time(now);
             self.arm_hold_timeout(id);
         }

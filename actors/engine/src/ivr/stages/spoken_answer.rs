@@ -1,8 +1,8 @@
-//! A caller says something at the step `record` of a flow.
+//! Spoken answers, recorded by a flow's `record` step.
 //!
-//! Invariants: the recording has a row from its first moment on, so that another node goes on with it; all
-//! recordings of this kind take a bounded time together, and callers who have proved nothing get a part of
-//! that; a mailbox gets the message once the caller has left the step, and not before.
+//! Invariants: a recording has a row from the start, so that another node can continue it; all spoken answers share a
+//! total duration quota, of which unauthenticated callers may use only part; a mailbox receives the message only once
+//! the caller has left the step.
 
 use strowger_model::call::stage::{SpokenAnswer, Stage, VoiceCapture};
 use strowger_model::deadline::Deadline;
@@ -17,8 +17,8 @@ use strowger_model::voicemail::mailbox::{CallerRecording, VoicemailRow};
 use crate::Engine;
 
 impl Engine {
-    /// The caller has gone on in a flow: begins or ends the recording of a step, if that is due. Returns
-    /// how the caller goes on, which is another way if there is nothing to record.
+    /// Starts or stops a step's recording as the flow advances. Returns the next action, which changes if nothing can
+    /// be recorded.
     pub(crate) fn sync_record_step(
         &mut self,
         id: CallId,
@@ -35,7 +35,7 @@ impl Engine {
                 }
                 return (run, next, None);
             }
-            // Another key than # was pressed.
+            // A digit other than # was pressed.
             (RecordPhase::Speaks, Some(spoken)) if !spoken.speaking.is_done => {
                 return (run, next, Some(spoken));
             }
@@ -72,7 +72,7 @@ impl Engine {
         run.finish_recording(site, &is_open, taken).next
     }
 
-    /// Takes the words of a caller out of the row.
+    /// Takes the spoken answer out of the call row.
     pub(crate) fn take_spoken_answer(&mut self, id: CallId) -> Option<SpokenAnswer> {
         self.state.calls.get(&id)?.ivr()?.spoken.as_ref()?;
         match &mut self.state.calls.get_mut(&id)?.stage {
@@ -94,7 +94,7 @@ impl Engine {
             }
     }
 
-    /// The caller speaks from now on. `None` if there is no room for that.
+    /// Starts recording. Returns `None` if the quota or storage is exhausted.
     fn begin_words(&mut self, id: CallId, run: &ScriptRun) -> Option<SpokenAnswer> {
         let tenant = self.state.calls.get(&id)?.tenant.clone();
         let site = self.site(&tenant).cloned()?;
@@ -118,8 +118,7 @@ impl Engine {
         Some(spoken)
     }
 
-    /// The caller has finished, and waits until the sound is safe. `None` if there is too little of it to
-    /// be kept.
+    /// Stops recording; the caller then waits for replication. Returns `None` if the recording is too short to keep.
     fn finish_words(&mut self, id: CallId, spoken: SpokenAnswer) -> Option<SpokenAnswer> {
         if spoken.speaking.is_done {
             return Some(spoken);
@@ -149,18 +148,17 @@ impl Engine {
         self.release_flow_recording_quota(spoken.room_ms);
     }
 
-    /// The call ends while the caller is at a step that records. The words are kept as far as they were
-    /// spoken.
+    /// Saves the partial recording when a call ends during a `record` step.
     pub(crate) fn stop_spoken_answer(&mut self, id: CallId) {
         if let Some(spoken) = self.take_spoken_answer(id) {
             self.keep_words(id, spoken);
         }
     }
 
-    /// The caller has left the step: the record of the call names the recording, and a mailbox gets its
-    /// message. If that is full by now, the recording stays with the call alone.
+    /// Commits the recording when the caller leaves the step: the CDR references it, and its mailbox, if any, receives
+    /// a message. If the mailbox has filled up, the recording stays with the call only.
     fn keep_words(&mut self, id: CallId, spoken: SpokenAnswer) {
-        // A recording that the caller has finished was screened by its step.
+        // If the caller finished the recording, its step has already checked it for silence.
         let is_unscreened = !spoken.speaking.is_done && self.has_level(3);
         let Some(spoken) = self.finish_words(id, spoken) else {
             return;
@@ -187,7 +185,7 @@ impl Engine {
         }
     }
 
-    /// Notes the keys that a caller has chosen, or what was spoken, for the record and as an event.
+    /// Records the caller's DTMF choice or spoken answer in the CDR and emits an event.
     pub(crate) fn record_menu_choice(&mut self, id: CallId, keys: String) {
         let call = self.state.calls.get_mut(&id);
         let Some(last) = call.and_then(|call| call.menus.last_mut()) else {

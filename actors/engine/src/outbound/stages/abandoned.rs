@@ -1,4 +1,5 @@
-//! An abandoned call: the callee hears the campaign's message and the opt-out offer. The opt-out digit works throughout.
+//! An abandoned call: the campaign's message and the opt-out offer are played to the callee. The opt-out digit is
+//! accepted throughout.
 
 use strowger_model::call::stage::{AbandonMessage, AbandonStep, Stage};
 use strowger_model::call::{CallRow, Cause, Disposition};
@@ -22,6 +23,7 @@ impl StageHandler for AbandonMessage {
     }
 
     fn on_deadline(&self, engine: &mut Engine, call: CallId) {
+        // The deadline of an earlier step may still fire.
         if self.until <= engine.state.meta.now {
             self.on_playback_finished(engine, call);
         }

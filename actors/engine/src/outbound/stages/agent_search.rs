@@ -20,7 +20,7 @@ impl Engine {
         }
     }
 
-    /// The same, with the time from which the wait for an agent counts.
+    /// Like `start_agent_search`, with the wait for an agent measured from `since`.
     pub(crate) fn start_agent_search_at(&mut self, id: CallId, since: TimeMs) {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
@@ -33,6 +33,7 @@ impl Engine {
             dialer.waiting.push(id);
         }
         self.set_pacing_result(id, PredictiveCallStatus::Waiting);
+        // This is earlier than the abandon deadline, to leave time for the commits that start the message.
         self.state.set_deadline(since.plus(limits::CONNECT_MS), Deadline::Call(id));
     }
 
@@ -61,6 +62,7 @@ impl Engine {
         let Stage::Connecting(AwaitingAgent { since, .. }) = call.stage else {
             return None;
         };
+        // An agent who is rung this late could not answer in time.
         if self.state.meta.now.since(since) + limits::CONNECT_LEFT_MS > limits::CONNECT_MS {
             return None;
         }

@@ -13,7 +13,7 @@ use strowger_model::outbound::recipient::AMD;
 use crate::Engine;
 use crate::call::stages::playback::PlaybackStage;
 
-/// The call was answered, but nobody was reached.
+/// The call was answered, but no person was reached.
 const UNREACHED: (Disposition, Cause) = (Disposition::NoAnswer, Cause::NORMAL);
 
 impl PlaybackStage for MachineDetection {
@@ -31,7 +31,7 @@ impl PlaybackStage for MachineDetection {
 }
 
 impl Engine {
-    /// A callee has answered a call without an agent: AMD, the campaign's flow or an agent follows.
+    /// Continues an answered call that has no agent with AMD, the campaign's flow or an agent search.
     pub(crate) fn screen_callee(&mut self, id: CallId) {
         if self.campaign_content(id).is_some_and(|content| content.amd) {
             self.begin_amd(id, AmdPhase::Classify, limits::AMD_TIMEOUT_MS);
@@ -48,7 +48,7 @@ impl Engine {
         }
     }
 
-    /// The detector has a result. One for another phase is a repetition.
+    /// Handles a detector result. A result for another phase is a duplicate.
     pub(crate) fn amd_ended(&mut self, id: CallId, result: AmdResult) {
         let Some(&Stage::Detecting(MachineDetection { phase, .. })) = self.state.calls.get(&id).map(|call| &call.stage)
         else {
@@ -66,6 +66,8 @@ impl Engine {
             (AmdResult::Machine | AmdResult::GreetingEnded, None) => self.clear_call(id, UNREACHED),
             (AmdResult::Human | AmdResult::Unknown, _) => {
                 if self.play_campaign(id).is_none() {
+                    // The callee has been waiting since the end of the greeting, which AMD recognises only after a
+                    // pause.
                     self.start_agent_search_at(id, self.state.meta.now.before(limits::AMD_PAUSE_MS));
                 }
             }

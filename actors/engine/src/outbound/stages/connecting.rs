@@ -15,7 +15,7 @@ use crate::call::stages::StageHandler;
 
 impl StageHandler for AwaitingAgent {
     fn on_answer(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
-        // The tick of the deadline may be late.
+        // The deadline's tick may arrive late.
         if engine.state.meta.now.since(self.since) >= limits::ABANDON_MS {
             return self.on_deadline(engine, call);
         }
@@ -39,11 +39,13 @@ impl StageHandler for AwaitingAgent {
         if now.since(self.since) < limits::CONNECT_MS {
             return;
         }
+        // An agent who was rung only just before the deadline has not missed the call.
         let is_slow = |leg: &LegRow| is_ringing_leg(leg) && now.since(leg.started_at) > limits::PROMPT_ANSWER_MS;
         if engine.state.calls.get(&call).is_some_and(|row| row.legs.iter().any(is_slow)) {
             engine.task_offer_missed(call);
         }
         engine.withdraw_agent(call);
+        // From feature level 3, the message counts only once its playback is reported.
         if now.since(self.since) < limits::ABANDON_MS && !engine.has_level(3) {
             engine.set_pacing_result(call, PredictiveCallStatus::Abandoned);
         }
@@ -61,6 +63,7 @@ impl Engine {
         call.from = Caller::from_extension(extension.clone());
         call.placed_by = call.task.as_ref().map(|task| task.agent.clone());
         call.leg_mut(own.id)?.role = LegRole::Caller;
+        // The first leg is the caller's.
         call.legs.sort_by_key(|leg| leg.id != own.id);
         self.campaign_row_mut(&key).dialer.surplus.remove(&id);
         self.state.batch.tasks.connected.push(id);

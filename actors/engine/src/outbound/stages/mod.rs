@@ -1,4 +1,4 @@
-//! Outbound campaigns: call stages.
+//! Call stages of outbound campaigns.
 
 pub(crate) mod abandoned;
 mod agent_search;

@@ -1,4 +1,4 @@
-//! The callee of a campaign or customer-first call rings, without an agent.
+//! Rings the callee of a campaign or customer-first call, before any agent is involved.
 
 use strowger_model::call::stage::Outdial;
 use strowger_model::call::{Caller, Cause, DesiredLegState, Disposition, LegRow};

@@ -33,7 +33,7 @@ impl StageHandler for Preview {
 }
 
 impl Engine {
-    /// Makes a requested call a preview, if the agent or the campaign wants one.
+    /// Marks a call as a preview if the agent requested one or the campaign requires it.
     pub(crate) fn mark_preview(&mut self, id: CallId, is_requested: bool) {
         if (is_requested || self.preview_ms(id).is_some())
             && let Some(task) = self.state.calls.get_mut(&id).and_then(|call| call.task.as_mut())
@@ -42,7 +42,8 @@ impl Engine {
         }
     }
 
-    /// The agent is on the line. False if the call is no preview, and is to be dialled at once.
+    /// Starts the preview once the agent is on the line. Returns false if the call is not a preview and must be dialled
+    /// immediately.
     pub(crate) fn begin_preview(&mut self, id: CallId) -> bool {
         let until = self.state.meta.now.plus(self.preview_ms(id).unwrap_or(limits::PREVIEW_MS));
         let Some(call) = self.state.calls.get_mut(&id).filter(|call| call.is_preview()) else {
@@ -60,6 +61,7 @@ impl Engine {
         let task = call.task.as_mut()?;
         task.is_preview = false;
         let number = task.number;
+        // While the agent's phone still rings, clearing the flag is enough: its answer dials.
         if !call.is_originating() {
             self.restart_ring_timeout(id);
             let ending = self.dial_destination(id, Some(number))?;

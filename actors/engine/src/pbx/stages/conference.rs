@@ -1,9 +1,8 @@
-//! Several parties talk: each hears all the others. They are in a conference room, or a party of a talk
-//! has added others to it.
+//! Multi-party calls: a conference room, or an ad hoc conference in which a party has added others.
 //!
-//! Invariants: a party that holds is silent for the others and hears nothing, and nobody hears music
-//! for it; the first party of the call is one of those who talk. When one leaves, the others talk on.
-//! Two that are left talk as any two do, except in a room. There the last one hears music.
+//! Invariants: a party that holds neither sends nor receives audio, and no music on hold is played to the others; the
+//! call's first leg is always a participant. When one party leaves, the others continue. The last two revert to an
+//! ordinary bridge, except in a room, where the last participant gets music on hold.
 
 use strowger_model::call::stage::{Conference, Stage};
 use strowger_model::call::{Caller, Cause, DesiredLegState, Disposition, ForwardInfo, ForwardReason, LegRole, LegRow};
@@ -35,7 +34,7 @@ impl StageHandler for Conference {
         if self.parties.contains(&leg.id) {
             return engine.leaves_conference(call, leg);
         }
-        // An attempt to reach somebody outside has failed: the next one follows.
+        // An external attempt has failed, so fail over to the next one.
         let is_outside = matches!(leg.role, LegRole::Trunk(..)) && leg.want == DesiredLegState::Alert;
         if is_outside && leg.cause.is_some_and(Engine::is_failover_cause) {
             let _ = engine.dial_out(call, leg.forwarded.clone());
@@ -57,8 +56,7 @@ impl StageHandler for Conference {
 }
 
 impl Engine {
-    /// The party that asks another one about a transfer, the one that is asked and the one on hold
-    /// talk with each other. False unless the party that is asked has answered.
+    /// Merges a consultation into a three-way conference. Returns false unless the consulted party has answered.
     pub(crate) fn conference_consulted(&mut self, id: CallId) -> bool {
         let now = self.state.meta.now;
         let parties = self.state.calls.get(&id).and_then(|call| {
@@ -70,7 +68,7 @@ impl Engine {
             return false;
         };
         self.set_transfer_progress(id, TransferProgress::Over(Cause::JOINED));
-        // The party that asked has nobody on hold any more, and may hang up at any moment.
+        // The initiator no longer has a party on hold, and may hang up at any time.
         if let Some(last) = self.last_transfer(id) {
             last.since = last.since.before(limits::TRANSFER_LEFT_MS);
         }
@@ -121,7 +119,7 @@ impl Engine {
         refused.map_or(Ok(()), Err)
     }
 
-    /// Rings the phones of an extension that is to be added. It forwards no such calls.
+    /// Rings an extension that is being added. Its forwarding settings do not apply.
     fn ring_to_add(&mut self, id: CallId, extension: Extension) -> Option<Cause> {
         let call = self.state.calls.get(&id)?;
         let is_there = |leg: &LegRow| self.party_at(call, leg).extension.as_ref() == Some(&extension);
@@ -137,8 +135,7 @@ impl Engine {
         refused.map(|(_, cause)| cause)
     }
 
-    /// Rings the parties anew that were to be added when the call moved to another node. They have the
-    /// whole time again.
+    /// Redials the parties that were being added when the call moved to another node, with a fresh ring timeout.
     pub(crate) fn redial_added_parties<'r>(&mut self, id: CallId, rung: impl Iterator<Item = &'r LegRole>) {
         let call = self.state.calls.get(&id);
         if call.is_none_or(|call| call.conference().is_none()) {
@@ -154,7 +151,7 @@ impl Engine {
         self.collapse_conference(id);
     }
 
-    /// Somebody has answered who is to be added. The other phones of this party stop ringing.
+    /// Joins an added party that has answered, and cancels its other phones.
     fn is_added(&mut self, id: CallId, leg: &LegRow) {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get_mut(&id) else {
@@ -179,8 +176,8 @@ impl Engine {
         self.party_event(id, "call.party_added", leg.id);
     }
 
-    /// A supervisor at this extension, who listens on this leg, becomes a party of the talk. False if
-    /// there is no talk, or no room.
+    /// Turns a supervisor's monitoring leg into a conference party. Returns false if the call is not connected or is
+    /// full.
     pub(crate) fn barge_in(&mut self, id: CallId, leg: LegId, at: &Extension) -> bool {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get_mut(&id) else {
@@ -199,7 +196,7 @@ impl Engine {
         true
     }
 
-    /// A supervisor who has joined the talk only listens from now on. False unless two others talk.
+    /// Returns a supervisor who barged in to silent monitoring. Returns false unless two other parties remain.
     pub(crate) fn return_to_monitoring(&mut self, id: CallId, leg: LegId, at: &Extension) -> bool {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return false;
@@ -241,7 +238,7 @@ impl Engine {
         let stay = conference.parties.clone();
         let was_first = call.is_caller_leg(leg);
         if was_first {
-            // An agent serves another party, so an agent does not come first.
+            // The first leg is the party being served, so prefer one that is not an agent.
             let is_agents = |one: &&LegId| {
                 let row = call.leg(**one);
                 row.is_some_and(|row| matches!(row.role, LegRole::Agent(_)))
@@ -262,7 +259,7 @@ impl Engine {
         self.collapse_conference(id);
     }
 
-    /// One of two has hung up while phones rang for a third: the talk ends as any other.
+    /// One of two parties hung up while a third was ringing, so the call ends like any bridged call.
     fn leaves_the_other(&mut self, id: CallId, leg: &LegRow) {
         self.cancel_conference_invites(id);
         self.collapse_conference(id);
@@ -272,8 +269,8 @@ impl Engine {
         }
     }
 
-    /// The party that has left, or the one that it served, talks no more. Those who stay begin
-    /// another talk, and the one so far is counted.
+    /// Closes and counts the current talk segment when the serving agent or the served party leaves. The remaining
+    /// parties start a new segment.
     fn count_talk_so_far(&mut self, id: CallId, left: &LegRow) {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get(&id) else {
@@ -303,7 +300,7 @@ impl Engine {
         }
     }
 
-    /// If two parties are left and no phone rings for a third, they talk as any two do.
+    /// Reverts to an ordinary bridge if two parties are left and no third is ringing.
     pub(crate) fn collapse_conference(&mut self, id: CallId) {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get_mut(&id) else {
@@ -326,7 +323,7 @@ impl Engine {
         self.arm_hold_timeout(id);
     }
 
-    /// A hold may count now that did not, or the other way round.
+    /// Re-evaluates the agent's state, since whether the call counts as held may have changed.
     fn look_at_agent(&mut self, id: CallId) {
         let call = self.state.calls.get(&id);
         let agent = call.and_then(|call| Some((call.tenant.clone(), call.agent.clone()?)));

@@ -1,10 +1,9 @@
-//! Conference rooms: somebody has dialled the number of one, and types its PIN if it has one. The
-//! first one inside waits with music; the calls of all others go on in the call of the first one, at
-//! its node ([`join`](crate::call::join)). In an extension's own room, a guest who is left alone is
-//! let go.
+//! Entering a conference room, with a PIN if it has one. The first participant waits with music on hold; later calls
+//! are merged into that call, on its node ([`join`](crate::call::join)). In a personal room, a guest who is left alone
+//! is disconnected.
 //!
-//! Invariants: nobody hears those inside before the right PIN; the keys themselves are never
-//! committed, only whether they were right; a call is over when the last party has left the room.
+//! Invariants: a caller gets no conference audio before entering the correct PIN; the digits are never committed, only
+//! whether they were correct; the call ends when the last party leaves the room.
 
 use strowger_model::call::stage::{Conference, ConferencePin, InCallDtmfMode, Stage};
 use strowger_model::call::{CallRow, Cause, DesiredLegState, Disposition, LegRole, LegRow, ObservedLegState};
@@ -45,10 +44,9 @@ impl StageHandler for ConferencePin {
 }
 
 impl Engine {
-    /// Says why the first party of a call cannot be passed on to the room with this number by the party at
-    /// `by`. Only a phone lets others into its own room, since a command can name anybody as `by`. Somebody
-    /// must be there: a guest who is alone would wait for nobody. Into a full room nobody is passed on, whose
-    /// call would end there.
+    /// The cause for rejecting a transfer into this room by the party at `by`, if any. Only a phone can transfer into
+    /// its personal room, since a command can name any extension as `by`, and that room must be occupied, since a guest
+    /// would wait there alone. Transfers into a locked or full room are rejected, since the call would end there.
     pub(crate) fn room_transfer_rejection(&self, id: CallId, number: &str, by: Option<&Extension>) -> Option<Cause> {
         let call = self.state.calls.get(&id)?;
         let spec = self.room_spec(&call.tenant, number)?;
@@ -67,8 +65,8 @@ impl Engine {
         is_closed.then_some(Cause::BUSY)
     }
 
-    /// True if a room for `most` people has no place for the first party of a call. One extension gets only a few
-    /// places, and never all.
+    /// Whether a room with `capacity` seats has none left for the call's first leg. One extension may take only a few
+    /// seats, and never all.
     fn is_full_for(&self, call: &CallRow, inside: &CallRow, most: usize) -> bool {
         let comes = call.caller().map(|first| self.party_at(call, first));
         let own = comes.and_then(|party| self.personal_extension(&call.tenant, &party));
@@ -78,15 +76,15 @@ impl Engine {
         inside.connected_legs().count() >= most || places >= own_most
     }
 
-    /// True if the first party of a call can go on in the call of a room, whatever that is.
+    /// Whether the call's first leg has a role that can be moved into a room's call.
     fn may_enter_rooms(&self, id: CallId) -> bool {
         let call = self.state.calls.get(&id);
         let first = call.and_then(|call| Some(call.role_after_move(call.caller()?)));
         matches!(first, Some(LegRole::Extension(_) | LegRole::Trunk(..)))
     }
 
-    /// The first party of a call comes to the conference room with this number, which it has dialled
-    /// itself, or to which the party at `by` has passed it on. Returns how the call ends if it cannot.
+    /// Routes a call to a conference room, dialled directly or transferred by the party at `by`. On failure, returns
+    /// the call's ending.
     pub(crate) fn route_to_room(
         &mut self,
         id: CallId,
@@ -115,7 +113,7 @@ impl Engine {
         None
     }
 
-    /// Somebody at the door of a room is up, and enters unless the room has a PIN.
+    /// Admits an answered caller immediately unless the room has a PIN.
     fn enter_if_open(&mut self, id: CallId) {
         let call = self.state.calls.get(&id);
         let asks = call.is_some_and(|call| {
@@ -199,7 +197,7 @@ impl Engine {
         }
     }
 
-    /// Nobody is in the room yet: its call is the one of the first party that comes.
+    /// Opens an empty room: the first participant's call becomes the room's call.
     fn open_room(&mut self, id: CallId, leg: LegId, room: String) {
         self.prepare_room_recording(id, &room);
         let stage = Stage::Conference(Conference { parties: vec![leg], room: Some(room), ..Conference::default() });
@@ -207,7 +205,7 @@ impl Engine {
         self.party_event(id, "call.party_added", leg);
     }
 
-    /// The first party of a call goes on in the call of a room, and its own call is over.
+    /// Moves a call's first leg into the room's call, and ends the original call.
     pub(crate) fn join_room(&mut self, (id, leg): (CallId, LegId), other: CallId) {
         let now = self.state.meta.now;
         let role = self.state.calls.get(&id).and_then(|call| {
@@ -244,7 +242,7 @@ impl Engine {
         if is_empty {
             self.close_call(id, ending);
         } else {
-            // The phone that has passed the party on is still to be let go.
+            // The transferor's leg still has to be released.
             self.clear_call(id, ending);
         }
     }
@@ -255,7 +253,7 @@ impl Engine {
         spec.is_some_and(|room| room.tones)
     }
 
-    /// A party has left a conference room. The last one that stays hears music.
+    /// Handles a party leaving a room. The last remaining participant gets music on hold.
     pub(crate) fn party_left_room(&mut self, id: CallId, leg: &LegRow) {
         self.vacate_seat(id, leg.id, true);
         let now = self.state.meta.now;
@@ -287,7 +285,7 @@ impl Engine {
         }
     }
 
-    /// True for a party in the own room of another extension. Alone there, it would wait for nobody.
+    /// Whether the party is a guest in another extension's personal room, where it must not be left alone.
     fn is_guest(&self, id: CallId, leg: LegId) -> bool {
         let call = self.state.calls.get(&id);
         let call = call.filter(|call| call.room().and_then(parse_personal_room).is_some());
@@ -297,7 +295,7 @@ impl Engine {
         })
     }
 
-    /// Says in an event who has come to a talk of several, or gone.
+    /// Emits an event for a party joining or leaving a conference.
     pub(crate) fn party_event(&mut self, id: CallId, kind: &str, leg: LegId) {
         let parties = self.state.calls.get(&id).map_or(0, |call| call.connected_legs().count());
         let parties = u64::try_from(parties).unwrap_or(u64::MAX);

@@ -1,13 +1,11 @@
-//! A party of a talk asks a third one before it passes the other one on, with one phone and one
-//! line: it has dialled a code, or somebody at a screen has said so. Meanwhile the other party hears
-//! music.
+//! Consultation for an attended transfer on a single line, started by feature code or from the desktop. The other party
+//! gets music on hold.
 //!
-//! While phones ring for the question, the call rings as for any transfer. This stage comes before,
-//! when the number is being dialled, and after, when the third party has answered.
+//! While the consulted party rings, the call is in the ringing stage, as for any transfer. This stage covers digit
+//! collection before that, and the consultation after the answer.
 //!
-//! Invariants: if the question leads nowhere, the party that asks talks with the one on hold again;
-//! if one of the three hangs up, the two others talk with each other. All three may talk together
-//! instead (`conference`).
+//! Invariants: if the consultation fails, the initiator is reconnected to the held party; if one of the three hangs up,
+//! the other two are bridged. All three can also be merged (`conference`).
 
 use strowger_model::call::stage::{Consulting, Stage};
 use strowger_model::call::{Cause, Disposition, LegRole, LegRow};
@@ -34,7 +32,7 @@ impl StageHandler for Consulting {
             Some(asked) if leg.id == asked => {
                 engine.recall_transfer(call, Cause::CANCELLED);
             }
-            // Nobody is asked yet: the talk of the two ends as any other.
+            // No party has been consulted yet, so the call ends like any bridged call.
             None if was_on_hold || leg.id == self.asks => {
                 engine.talk_again(call, self.asks);
                 engine.bridged_leg_ended(call, leg);
@@ -51,9 +49,8 @@ impl StageHandler for Consulting {
 }
 
 impl Engine {
-    /// A phone has dialled something during a talk: the code that begins a question and ends it, or takes
-    /// back a party that was passed on, the one that joins the three, the one that records, one that asks for secret
-    /// digits, or the number of the party to be asked.
+    /// Handles in-call DTMF: the transfer code (which starts or cancels a consultation, or recalls a transferred
+    /// party), the join, record and secure DTMF codes, or the number to consult.
     pub(crate) fn handle_in_call_digits(&mut self, id: CallId, leg: LegId, digits: String) {
         if self.run_room_control(id, leg, &digits).is_some() {
             return;
@@ -86,7 +83,7 @@ impl Engine {
         }
     }
 
-    /// The other party is on hold until this phone has dialled the number of a third.
+    /// Holds the other party while this leg dials the number to consult.
     fn await_number(&mut self, id: CallId, leg: LegId) {
         let now = self.state.meta.now;
         let until = now.plus(limits::ASKED_DIALLED_MS);
@@ -107,14 +104,14 @@ impl Engine {
         self.state.set_deadline(until, Deadline::Call(id));
     }
 
-    /// No number was dialled, or it is dialled now: the phone is connected with the party on hold.
+    /// Reconnects the leg with the held party once digit collection has ended.
     fn talk_again(&mut self, id: CallId, leg: LegId) {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
         call.stage = Stage::bridged(leg);
-        // Nobody was passed on yet, so the caller has the first place in the row.
+        // Without an earlier transfer, the caller goes back to being the first leg.
         let is_callers = call.leg(leg).is_some_and(|leg| leg.role == LegRole::Caller);
         let other = call.caller().map(|other| other.id);
         if let Some(other) = other.filter(|_| is_callers && call.transfers.is_empty()) {
@@ -124,7 +121,7 @@ impl Engine {
         call.update_hold_time(now);
     }
 
-    /// The talk of the party that asks counts up to now, and so does the hold.
+    /// Ends the initiator's talk time and the hold time.
     fn end_question(&mut self, id: CallId) {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get_mut(&id) else {
@@ -151,11 +148,11 @@ impl Engine {
         self.recall_transfer(id, Cause::CANCELLED);
     }
 
-    /// The party on hold has hung up. The two others talk on.
+    /// Bridges the other two parties after the held party has hung up.
     fn left_on_hold(&mut self, id: CallId, asks: LegId, asked: LegId) {
         let now = self.state.meta.now;
         self.end_question(id);
-        // First, because the talk of an agent who comes first in the row would go on.
+        // Reorder first: the talk time of an agent on the first leg would keep running.
         if let Some(call) = self.state.calls.get_mut(&id) {
             call.move_leg_first(asked);
         }

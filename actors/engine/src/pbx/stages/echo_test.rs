@@ -1,4 +1,4 @@
-//! The echo test: after an introduction, the caller hears their own audio.
+//! The echo test: after an introduction, the caller's audio is looped back.
 
 use strowger_model::call::stage::{EchoTest, Stage};
 use strowger_model::call::{Cause, Disposition};

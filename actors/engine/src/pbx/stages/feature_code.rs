@@ -1,5 +1,5 @@
-//! A phone of the house has dialled a feature code. A tone says whether it was carried out, and words say what
-//! holds now: an agent may have no other means than the phone.
+//! Feature codes dialled from an extension. A tone signals success or failure, and an announcement gives the resulting
+//! state, since the phone may be the agent's only interface.
 
 use strowger_model::acd::agent::{AgentRow, AgentState, PhoneState};
 use strowger_model::call::ConfirmationTone;
@@ -86,9 +86,9 @@ impl Engine {
             }
             FeatureCode::Help => self.request_help(agent, String::new()),
             FeatureCode::State => Ok(()),
-            // The node has found no number to put in its place.
+            // The node found no number to substitute for the code.
             FeatureCode::CallAgain => Err(Rejection::NotFound(String::from("last caller"))),
-            // Carried out by the end of the command.
+            // Handled at the end of the command.
             FeatureCode::NextTask => Err(Rejection::NotFound(String::from("task"))),
             FeatureCode::Forward(..)
             | FeatureCode::ForwardNone
@@ -103,7 +103,7 @@ impl Engine {
         }
     }
 
-    /// Carries out a code that concerns an extension; `None` if it concerns the agent there.
+    /// Runs an extension feature code; `None` for an agent code.
     fn phones_code(&mut self, code: &FeatureCode, station: &TenantKey<Extension>) -> Option<Result<(), Rejection>> {
         Some(match code {
             FeatureCode::Forward(when, to) => {
@@ -124,7 +124,7 @@ impl Engine {
                 self.set_follow_me(station, change)
             }
             FeatureCode::DoNotDisturb(on) => self.set_do_not_disturb(station, *on),
-            // Carried out where the call arrives.
+            // Handled on call arrival.
             FeatureCode::Intercom(_)
             | FeatureCode::Page(_)
             | FeatureCode::NightMode(_)
@@ -144,7 +144,7 @@ impl Engine {
         })
     }
 
-    /// The words after the tone.
+    /// The announcement that follows the tone.
     fn said_after(&self, code: &FeatureCode, agent: Option<&TenantKey<AgentId>>, is_done: bool) -> Vec<ReportPhrase> {
         let refused = (!is_done).then_some(ReportPhrase::Refused);
         let of_phone = match code {
@@ -201,7 +201,7 @@ impl Engine {
         [ReportPhrase::Outcome].into_iter().chain(name).collect()
     }
 
-    /// The callers who wait in the queues of an agent, if there are any.
+    /// Announces the number of callers waiting in the agent's queues, if any.
     fn waiting_for(&self, agent: &AgentRow) -> Option<ReportPhrase> {
         let site = self.site(&agent.tenant)?;
         let queues = site.agents.get(&agent.id)?.queues.iter();
@@ -214,10 +214,10 @@ impl Engine {
         (waiting > 0).then_some(ReportPhrase::Waiting(waiting))
     }
 
-    /// The state of an agent in words, and what follows a call or wrap-up.
+    /// Announces the agent's state, and the state that will follow the call or wrap-up.
     fn state_said(&self, agent: &AgentRow) -> Vec<ReportPhrase> {
         let phone = match self.phone_state(agent) {
-            // It is busy with this very call, unless a pause waits for the end of another one.
+            // The phone is busy only with this feature code call, unless a pause is pending on another call.
             PhoneState::Busy if agent.next_pause().is_none() => PhoneState::Free,
             other => other,
         };
@@ -251,7 +251,7 @@ fn named(text: &str, place: usize) -> ReportPhrase {
     ReportPhrase::Name { text: text.to_owned(), place: u16::try_from(place).unwrap_or(u16::MAX) }
 }
 
-/// The reason of a pause, if the site lists it.
+/// Announces a pause reason, if the site lists it.
 fn reason_named(site: &Site, reason: &str) -> Option<ReportPhrase> {
     let mut pauses = site.pauses.iter();
     let place = pauses.position(|pause| pause.reason == reason)?;

@@ -1,4 +1,4 @@
-//! PBX features: the stages of a call.
+//! Call stages of PBX features.
 
 mod conference;
 mod conference_pin;

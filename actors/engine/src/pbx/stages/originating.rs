@@ -1,5 +1,5 @@
-//! An extension is called so that it can begin a call: a program dials for it. When one of its
-//! phones has answered, it is the caller, and the other side is called.
+//! The first stage of click-to-dial: the originating extension rings. The phone that answers becomes the caller, and
+//! the destination is dialled.
 
 use strowger_model::call::stage::{Originating, Stage, TtsPreview};
 use strowger_model::call::{Cause, DesiredLegState, Disposition, LegRole, LegRow};
@@ -8,7 +8,7 @@ use strowger_model::ids::{CallId, LegId};
 use crate::Engine;
 use crate::call::stages::StageHandler;
 
-/// How the call ends if nobody takes it: it was the caller's.
+/// The ending if the originating extension does not answer. It counts as abandoned, since that extension is the caller.
 const UNTAKEN: (Disposition, Cause) = (Disposition::Abandoned, Cause::NO_ANSWER);
 
 impl StageHandler for Originating {
@@ -29,7 +29,7 @@ impl StageHandler for Originating {
         let row = engine.state.calls.get(&call);
         let rings = |leg: &LegRow| leg.is_live() && leg.want == DesiredLegState::Alert;
         if row.is_some_and(|row| !row.legs.iter().any(rings)) {
-            // A campaign or case would take the refusal for the customer's.
+            // A campaign or case would mistake the phone's rejection for the customer's.
             let is_plain = engine.has_level(3) && row.is_some_and(|row| row.task.is_none() && row.case.is_none());
             let ending = match ended.cause.filter(|cause| is_plain && cause.status >= 400) {
                 Some(cause) if matches!(cause.status, 486 | 600) => (Disposition::Busy, cause),
@@ -48,14 +48,12 @@ impl StageHandler for Originating {
 }
 
 impl Engine {
-    /// Nobody has picked up at the extension.
     fn untaken(&mut self, id: CallId, ending: (Disposition, Cause)) {
         self.task_offer_missed(id);
         self.clear_call(id, ending);
     }
 
-    /// The extension has answered: it is the caller now. The number is called, a recording played, or a text
-    /// spoken.
+    /// Makes the answering leg the caller, then dials the destination or plays the recording or TTS text.
     fn prompted(&mut self, id: CallId, leg: LegId, wish: &Originating) {
         let now = self.state.meta.now;
         let Some(call) = self.state.calls.get_mut(&id) else {

@@ -1,6 +1,6 @@
 //! Paging and intercom: calls that request auto-answer.
 //!
-//! Invariants: nobody hears a paged phone; neither interrupts a call or overrides DND.
+//! Invariants: paging audio is one-way; neither feature interrupts a call or overrides DND.
 
 use strowger_model::call::stage::{Paging, Stage};
 use strowger_model::call::{Cause, DesiredLegState, Disposition, LegRole, LegRow};
@@ -33,7 +33,7 @@ impl StageHandler for Paging {
 }
 
 impl Engine {
-    /// Calls an extension with auto-answer. Returns how the call ends if that is not possible.
+    /// Calls an extension with auto-answer. On failure, returns the call's ending.
     pub(crate) fn start_intercom(
         &mut self,
         id: CallId,
@@ -54,7 +54,7 @@ impl Engine {
         refused
     }
 
-    /// Calls a paging group. Returns how the call ends if that is not possible.
+    /// Calls a paging group. On failure, returns the call's ending.
     pub(crate) fn start_page(
         &mut self,
         id: CallId,
@@ -84,7 +84,8 @@ impl Engine {
         None
     }
 
-    /// Answers the pager once the phones are up, so that no words are lost, and ends the page when either side has left.
+    /// Answers the pager once the phones have answered, so that the start is not clipped, and ends the page when either
+    /// side has hung up.
     fn advance_page(&mut self, id: CallId, page: &Paging) {
         let now = self.state.meta.now;
         let elapsed_ms = now.since(page.since);

@@ -1,5 +1,4 @@
-//! A party hears music at a parking place, until somebody dials that place. After a while it
-//! comes back to the one that parked it.
+//! A parked party gets music on hold until its slot is dialled. On timeout, the parker is recalled.
 
 use strowger_model::call::stage::Parked;
 use strowger_model::call::{Cause, Disposition, LegRole, LegRow};

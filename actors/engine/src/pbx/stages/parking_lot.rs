@@ -70,7 +70,7 @@ impl Engine {
         }
     }
 
-    /// With `announce_call`, calls a parker who has left without hearing the slot.
+    /// With `announce_call`, calls back a parker who hung up before the slot was announced.
     pub(crate) fn call_parker(&mut self, parked: CallId, slot: &str, announcement: SlotAnnouncement) -> Option<()> {
         let parked = self.state.calls.get(&parked)?;
         self.site(&parked.tenant)?.parking.get(slot).filter(|spec| spec.announce_call)?;

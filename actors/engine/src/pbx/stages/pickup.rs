@@ -1,8 +1,7 @@
-//! The caller has dialled to take up another call: one that rings at a colleague, one that is parked,
-//! or one that the caller has at another phone.
+//! The pickup stage: the caller takes over a ringing call, a parked call, or their own call on another phone.
 //!
-//! The caller is answered first, so that the leg can go on in the other call. If that call is gone by
-//! then, the caller hears the tone of a refused feature code.
+//! The caller is answered first, so that the leg can be moved into the other call. If that call is gone by then, the
+//! feature code error tone is played.
 
 use strowger_model::call::stage::{Pickup, Stage};
 use strowger_model::call::{Cause, ConfirmationTone, DesiredLegState, Disposition, LegRole, ObservedLegState};
@@ -38,19 +37,18 @@ impl Engine {
             return;
         };
         caller.want = DesiredLegState::Answer;
-        // Somebody for whom a program dials has answered already.
+        // A click-to-dial caller has already answered.
         if caller.seen == ObservedLegState::Answered && !self.take_up(id, &what) {
             self.reject_with_tone(id);
         }
     }
 
-    /// There is nothing left to take up.
+    /// Plays the error tone, for example when the call to pick up is gone.
     pub(crate) fn reject_with_tone(&mut self, id: CallId) {
         self.set_stage(id, Stage::Confirming(ConfirmationTone::Refused));
     }
 
-    /// The caller of `id` has been answered and takes up the other call. False if that call is gone, or
-    /// somebody else has it.
+    /// Moves the answered caller into the target call. Returns false if that call is gone or already answered.
     fn take_up(&mut self, id: CallId, what: &Pickup) -> bool {
         let Some(caller) = self.state.calls.caller(id) else {
             return false;
@@ -67,7 +65,7 @@ impl Engine {
         taken
     }
 
-    /// The caller answers a call that rings elsewhere or is parked.
+    /// Answers a ringing or parked call with the caller's leg.
     fn answer_instead(&mut self, (id, caller): (CallId, LegId), other: CallId) -> bool {
         let from = self.state.calls.get(&id).map(|call| call.from.clone());
         let Some(extension) = from.and_then(|from| from.extension) else {
@@ -99,8 +97,7 @@ impl Engine {
         true
     }
 
-    /// The caller takes the place of a leg of the same party. The talk goes on, and the old phone is
-    /// let go.
+    /// Replaces another leg of the same party with the caller's. The call continues, and the old leg is released.
     fn replace_leg(&mut self, (id, caller): (CallId, LegId), other: CallId, old: LegId) -> bool {
         let now = self.state.meta.now;
         let call = self.state.calls.get(&other);

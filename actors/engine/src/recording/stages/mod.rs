@@ -1,3 +1,3 @@
-//! Call recording: the stages of a call.
+//! Call stages for recordings.
 
 mod replaying;

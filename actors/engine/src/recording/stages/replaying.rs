@@ -1,5 +1,5 @@
-//! Somebody of the house listens to a recording at a phone, which the exchange has called. Keys skip:
-//! 4 goes back, 6 goes forward, as they lie on the phone.
+//! Plays a recording to an extension that the PBX has called. DTMF 4 rewinds and 6 fast-forwards, matching the keypad
+//! layout.
 
 use strowger_model::call::stage::{RecordingPlayback, Stage};
 use strowger_model::ids::CallId;

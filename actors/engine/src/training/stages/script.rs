@@ -49,7 +49,7 @@ enum Turn {
 }
 
 impl Engine {
-    /// The trainee has answered.
+    /// Starts the recording and the script once the trainee has answered.
     pub(crate) fn begin_training_script(&mut self, id: CallId) {
         let (recording, now) = (RecordingId(self.mint_id()), self.state.meta.now);
         let Some(call) = self.state.calls.get_mut(&id) else {
@@ -66,7 +66,7 @@ impl Engine {
         self.training_turn(id, 0, Turn::Trainee);
     }
 
-    /// The call ends when the script has run out, or has been removed from the site.
+    /// Starts the next turn. The call ends when the script is finished or has been removed from the site.
     fn training_turn(&mut self, id: CallId, played: usize, turn: Turn) {
         let next = self.state.calls.get(&id).and_then(|call| {
             let spec = self.site(&call.tenant)?.training.get(&call.training.as_ref()?.scenario)?;

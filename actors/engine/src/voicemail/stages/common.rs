@@ -1,9 +1,8 @@
-//! Somebody speaks into a mailbox, or hears what others have spoken there: the part that leaving a message
-//! ([`VoicemailDeposit`](strowger_model::call::stage::VoicemailDeposit)) and hearing messages ([`VoicemailRetrieval`](strowger_model::call::stage::VoicemailRetrieval)) have in common.
+//! Recording logic shared by leaving a message ([`VoicemailDeposit`](strowger_model::call::stage::VoicemailDeposit))
+//! and retrieving messages ([`VoicemailRetrieval`](strowger_model::call::stage::VoicemailRetrieval)).
 //!
-//! Invariants: what the caller hears has a number, as in menus, and an answer to an earlier prompt changes
-//! nothing; the sound of a message begins with a commit; the caller hears that it is saved only after two
-//! nodes have it.
+//! Invariants: prompts are numbered, as in the IVR, and input for an earlier prompt is ignored; a recording starts with
+//! a commit; a message is confirmed as saved only once two nodes have it.
 
 use strowger_model::call::CallRow;
 use strowger_model::call::stage::VoiceCapture;
@@ -17,40 +16,39 @@ use strowger_model::voicemail::stages::common::END;
 
 use crate::Engine;
 
-/// A stage in which the caller is in a mailbox, and may speak there.
+/// A voicemail stage that can record the caller.
 pub(crate) trait MailboxStage: Sized {
-    /// The greeting that the caller records; `None` for a message.
+    /// The greeting being recorded; `None` for a message.
     fn recorded_greeting(&self) -> Option<GreetingKind>;
 
     fn mailbox(&self) -> &MailboxName;
 
-    /// The same stage, in which the caller speaks, and hears this meanwhile.
+    /// This stage in its recording phase, playing `audio`.
     fn with_record_phase(self, speaking: VoiceCapture, hears: Option<MailboxAudio>) -> Self;
 }
 
 pub(crate) enum RecordTransition<S> {
-    /// Nothing: the second copy of the sound is awaited.
+    /// Waiting for the audio to be replicated.
     Waits,
-    /// The caller speaks on, or has finished, in this stage.
+    /// The recording continues or has finished; this is the next stage.
     GoesOn(S),
-    /// The caller has said too little for it to be kept.
+    /// The recording is too short to keep.
     TooLittle(S),
 }
 
-/// True for an answer that does not end what the caller speaks: another key than #.
+/// Whether the input is a digit other than #, which does not stop the recording.
 fn speaks_on(answer: &MenuAnswer) -> bool {
     matches!(answer, MenuAnswer::Key(key) if key.as_char() != END)
 }
 
 impl Engine {
-    /// The caller hears a tone, and speaks from now on. Returns the stage in which the call goes on, or
-    /// `None` if the call is gone.
+    /// Plays the beep and starts recording. Returns the next stage, or `None` if the call is gone.
     pub(crate) fn start_mailbox_recording<S: MailboxStage>(&mut self, id: CallId, stage: S) -> Option<S> {
         let speaking = self.begin_speaking(id, stage.mailbox(), stage.recorded_greeting())?;
         Some(stage.with_record_phase(speaking, Some(MailboxAudio::Tone)))
     }
 
-    /// Somebody who speaks has pressed a key, or the time for that is over.
+    /// Handles a DTMF digit or a timeout during recording.
     pub(crate) fn handle_record_input<S: MailboxStage>(
         &mut self,
         id: CallId,
@@ -96,7 +94,7 @@ impl Engine {
         }
     }
 
-    /// The caller speaks from now on: a message, or the greeting of the mailbox.
+    /// Starts recording a message or a greeting.
     fn begin_speaking(
         &mut self,
         id: CallId,
@@ -120,8 +118,7 @@ impl Engine {
         Some(VoiceCapture { spoken, is_done: false, until })
     }
 
-    /// The caller has finished, and waits until the sound is safe. `None` if there is too little of it to
-    /// be kept.
+    /// Stops recording; the caller then waits for replication. Returns `None` if the recording is too short to keep.
     fn end_speaking(&mut self, id: CallId, speaking: VoiceCapture) -> Option<VoiceCapture> {
         let key = self.spoken_key(id)?;
         if !self.finish_voicemail(&key) {
@@ -132,13 +129,13 @@ impl Engine {
         Some(VoiceCapture { is_done: true, until, ..speaking })
     }
 
-    /// The message or greeting that the caller speaks now.
+    /// The key of the message or greeting being recorded.
     fn spoken_key(&self, id: CallId) -> Option<VoicemailKey> {
         let call = self.state.calls.get(&id)?;
         call.message_of(call.caller_recording()?)
     }
 
-    /// If the caller has spoken a greeting, it takes the place of the old one, or is dropped.
+    /// Activates or discards a newly recorded greeting, if there is one.
     pub(crate) fn finish_greeting(&mut self, id: CallId, is_kept: bool) {
         let call = self.state.calls.get(&id);
         let key = call.and_then(|call| call.message_of(call.replicating_recording()?));
@@ -150,7 +147,7 @@ impl Engine {
         }
     }
 
-    /// The call ends. A message is kept as far as the caller has spoken it, a greeting only if it is complete.
+    /// Stops recording at the end of a call. A partial message is kept, but a greeting only if it is complete.
     pub(crate) fn stop_mailbox_recording(&mut self, id: CallId) {
         self.stop_spoken_answer(id);
         self.finish_greeting(id, true);

@@ -1,5 +1,4 @@
-//! Somebody leaves a message in a mailbox: hears its greeting and a tone, and speaks until # or the end of the
-//! call.
+//! Leaving a message: the greeting and a beep are played, then the caller is recorded until # or hangup.
 
 use strowger_model::call::stage::{DepositStep, Stage, VoiceCapture, VoicemailDeposit};
 use strowger_model::call::{Cause, Disposition};
@@ -42,7 +41,7 @@ impl MailboxStage for VoicemailDeposit {
 }
 
 impl Engine {
-    /// The first party of a call comes to a mailbox. Returns how the call ends if there is none.
+    /// Routes a call to a mailbox. Returns the call's ending if the mailbox does not exist.
     pub(crate) fn route_to_mailbox(&mut self, id: CallId, mailbox: &MailboxName) -> Option<(Disposition, Cause)> {
         let now = self.state.meta.now;
         let key = (self.state.calls.get(&id)?.tenant.clone(), mailbox.clone());
@@ -89,7 +88,7 @@ impl Engine {
 
     pub(crate) fn handle_deposit_input(&mut self, id: CallId, leaving: VoicemailDeposit, answer: &MenuAnswer) {
         match leaving.step {
-            // Others may have filled the mailbox meanwhile.
+            // The mailbox may have filled up during the greeting.
             DepositStep::Greeted if !self.accepts_voicemail_from(id, &leaving.mailbox) => {
                 self.last_words(id, leaving, VoicemailPrompt::Full);
             }
@@ -118,7 +117,7 @@ impl Engine {
         self.last_words(id, leaving, what);
     }
 
-    /// The caller hears these words. Then the call ends.
+    /// Plays a final prompt, after which the call ends.
     pub(crate) fn last_words(&mut self, id: CallId, leaving: VoicemailDeposit, what: VoicemailPrompt) {
         let hears = Some(MailboxAudio::Words(leaving.language, vec![what]));
         self.leaves(id, VoicemailDeposit { step: DepositStep::Told, hears, ..leaving });

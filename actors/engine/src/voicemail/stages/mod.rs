@@ -1,4 +1,4 @@
-//! Voicemail: the stages of a call.
+//! Voicemail call stages.
 
 pub(crate) mod common;
 mod deposit;

@@ -8,7 +8,7 @@ use strowger_model::site::Script;
 use crate::Engine;
 
 impl Engine {
-    /// Returns false unless the input asks for the operator. What the caller has said so far is delivered.
+    /// Returns false unless the input requests the operator. A partial message is delivered.
     pub(crate) fn zero_out(&mut self, id: CallId, deposit: &VoicemailDeposit, answer: &MenuAnswer) -> bool {
         let is_zero = matches!(answer, MenuAnswer::Key(key) if key.as_char() == '0');
         let call = self.state.calls.get(&id).filter(|_| is_zero);

@@ -1,8 +1,8 @@
-//! An agent has taken the callback of a customer who has left messages, and hears them before the customer is
-//! dialled. Any key ends a message. A customer who has talked with an agent since is dialled only after a key, and
-//! somebody whom the exchange may not call is not dialled at all.
+//! Voicemail preview: an agent who takes a callback listens to the customer's messages before the customer is dialled.
+//! Any DTMF digit skips a message. A customer who has since spoken to an agent is dialled only after a digit, and one
+//! who cannot be called back is not dialled at all.
 //!
-//! Invariant: a message counts as heard only if it was played, or nearly all of it.
+//! Invariant: a message counts as heard only if all or nearly all of it was played.
 
 use strowger_model::acd::agent::AgentActivity;
 use strowger_model::acd::callback::CallbackRow;
@@ -22,7 +22,7 @@ impl StageHandler for VoicemailPreview {
         None
     }
 
-    /// The agent has hung up. The customer waits on, unless nothing is left to be done.
+    /// If the agent hangs up, the callback stays queued unless nothing is left to do.
     fn on_leg_ended(&self, engine: &mut Engine, call: CallId, leg: &LegRow) {
         let row = engine.state.calls.get(&call);
         if row.is_some_and(|row| row.is_caller_leg(leg)) {
@@ -47,7 +47,7 @@ impl StageHandler for VoicemailPreview {
 }
 
 impl Engine {
-    /// The agent has answered, and hears the message first.
+    /// Starts playing the message to the agent who has answered.
     pub(crate) fn start_voicemail_preview(&mut self, id: CallId, agent: &AgentId, message: RecordingId) {
         let since = self.state.meta.now;
         let Some(call) = self.state.calls.get_mut(&id) else {
@@ -62,14 +62,14 @@ impl Engine {
         }
     }
 
-    /// The agent has heard a message. True if the customer has left another one, which follows.
+    /// Marks the current message as heard, and plays the customer's next one. Returns false if there is none.
     fn hears_next_message(&mut self, id: CallId, hearing: &VoicemailPreview) -> bool {
         if hearing.missing.is_none() {
             self.mark_recording_heard(hearing.message);
         }
         let row = self.callback_of_call(id);
         let next = row.and_then(|row| self.unheard_voicemail(row));
-        // It is still new if its sound is missing.
+        // The current message stays unheard if its audio is missing.
         let next = next.filter(|next| *next != hearing.message);
         let since = self.state.meta.now;
         let Some((call, message)) = self.state.calls.get_mut(&id).zip(next) else {
@@ -80,8 +80,8 @@ impl Engine {
         true
     }
 
-    /// The agent has hung up while a message was played. If the exchange does not call its customer by itself, and the
-    /// agent has heard most of the message, nobody else is asked to hear it.
+    /// Handles the agent hanging up during playback. If the customer would not be dialled automatically and most of the
+    /// message was played, it is not offered to another agent.
     fn leave_message(&mut self, id: CallId, hearing: &VoicemailPreview) {
         let row = self.callback_of_call(id);
         let row = row.filter(|row| row.has_talked || self.not_called(row).is_some());
@@ -93,7 +93,7 @@ impl Engine {
         }
         self.mark_recording_heard(hearing.message);
         let row = self.state.callbacks.get(&origin);
-        // The customer may have left another one.
+        // The customer may have left another message.
         let is_last = row.is_some_and(|row| self.unheard_voicemail(row).is_none());
         if is_last && !self.needs_no_call(id) {
             self.drop_callback(origin);
@@ -101,7 +101,7 @@ impl Engine {
         }
     }
 
-    /// True if not much is left of the message that an agent hears, or it was deleted meanwhile.
+    /// Whether most of the message has been played, or it has since been deleted.
     fn has_heard_most(&self, hearing: &VoicemailPreview) -> bool {
         let heard_ms = self.state.meta.now.since(hearing.since);
         let lasts_ms = self.voicemail(hearing.message).map(VoicemailRow::length_ms);
@@ -109,8 +109,7 @@ impl Engine {
         hearing.missing.is_none() && heard_ms >= needed_ms
     }
 
-    /// Ends the callback of a customer who has talked with an agent since leaving the message. False if the
-    /// customer has not.
+    /// Cancels the callback if the customer has spoken to an agent since leaving the message. Returns whether it did.
     fn needs_no_call(&mut self, id: CallId) -> bool {
         let row = self.callback_of_call(id);
         let Some(row) = row.filter(|row| row.has_talked) else {
@@ -120,8 +119,8 @@ impl Engine {
         true
     }
 
-    /// Ends the callback of somebody whom the exchange may not call: the number is closed, hidden, or only claimed.
-    /// The agent is told so, and sees to it in another way. False for everybody else.
+    /// Ends a callback whose number is barred, withheld or unverified, with an announcement so that the agent can
+    /// follow up another way. Returns false for any other callback.
     pub(crate) fn end_barred_callback(&mut self, id: CallId) -> bool {
         let row = self.callback_of_call(id);
         let found = row.and_then(|row| Some((row.id, self.not_called(row)?)));
@@ -134,7 +133,7 @@ impl Engine {
         true
     }
 
-    /// The language of the queue, if its customer is one whom the exchange may not call.
+    /// The queue's prompt language if the customer cannot be called back; otherwise `None`.
     fn not_called(&self, row: &CallbackRow) -> Option<Language> {
         let spec = self.queue_spec(&(row.tenant.clone(), row.queue.clone()))?;
         let rule = spec.treatment.callback.as_ref()?;

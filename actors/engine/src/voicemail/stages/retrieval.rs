@@ -1,8 +1,8 @@
-//! The owner of a mailbox hears its messages at a phone, new ones first. Keys play a message again, delete it,
-//! call back, or pass it on to another extension; another one lets the owner speak a greeting.
+//! Voicemail retrieval: plays a mailbox's messages to its owner, new ones first. DTMF options replay, delete, call back
+//! or forward a message, or record a greeting.
 //!
-//! Invariants: at the phone of another extension only members hear anything before the right PIN; nobody can try
-//! more than a few PINs in an hour, however many calls that takes.
+//! Invariants: from another extension, only members get access without the correct PIN; PIN attempts are limited to a
+//! few per hour, across all calls.
 
 mod dtmf;
 mod options;
@@ -49,8 +49,7 @@ impl MailboxStage for VoicemailRetrieval {
 }
 
 impl Engine {
-    /// Somebody wants to hear the messages of an extension: at its own phone, or at another one, where a PIN
-    /// is needed.
+    /// Starts retrieval for the caller's own mailbox, or for that of `owner`, which needs a PIN.
     pub(crate) fn start_voicemail_retrieval(&mut self, id: CallId, at: &TenantKey<Extension>, of: Option<Extension>) {
         let now = self.state.meta.now;
         let mut shared = self.site(&at.0).map(|site| site.mailboxes.shared_with(&at.1)).unwrap_or_default();
@@ -60,6 +59,7 @@ impl Engine {
             _ => MailboxName::from(of.as_ref().unwrap_or(&at.1).as_str()),
         };
         let is_member = shared.contains(&mailbox);
+        // Shared mailboxes are included only when callers open their own mailbox.
         shared.retain(|name| of.is_none() && *name != mailbox);
         let is_own = of.is_none() || is_member;
         let key = (at.0.clone(), mailbox);
@@ -106,7 +106,7 @@ impl Engine {
         }
     }
 
-    /// False once a site change has removed one of the boxes, handed it over, or ended the caller's membership.
+    /// False once a site change has removed or reassigned one of the mailboxes, or ended the caller's membership.
     fn has_retrieval_access(&self, id: CallId, retrieval: &VoicemailRetrieval) -> bool {
         let Some(call) = self.state.calls.get(&id) else {
             return false;
@@ -139,13 +139,14 @@ impl Engine {
         let Some(call) = self.state.calls.get_mut(&id) else {
             return;
         };
+        // An automated caller could otherwise keep the call in the menus forever.
         if call.prompts >= limits::MAILBOX_PROMPTS {
             return self.clear_call(id, ANSWERED);
         }
         call.set_mailbox_stage(Stage::VoicemailRetrieval(collecting));
     }
 
-    /// Tells the owner how many messages there are. Those that nobody has heard come first.
+    /// Announces the message counts, and orders unheard messages first.
     fn count_messages(&mut self, id: CallId, collecting: VoicemailRetrieval) {
         let Some(call) = self.state.calls.get(&id) else {
             return;
@@ -169,8 +170,7 @@ impl Engine {
         self.set_retrieval_stage(id, collecting.with_prompts(RetrievalStep::Counted, words));
     }
 
-    /// The extensions for which a wrong PIN counts: the one at whose phone it is typed, and the one that has
-    /// the mailbox.
+    /// The extensions against which a wrong PIN counts: the caller's and the mailbox owner's.
     fn pin_counts_for(&self, id: CallId, mailbox: &MailboxName) -> Vec<TenantKey<Extension>> {
         let Some(call) = self.state.calls.get(&id) else {
             return Vec::new();
@@ -181,7 +181,7 @@ impl Engine {
         both.collect()
     }
 
-    /// True after so many wrong PINs for one of these extensions that none is taken.
+    /// Whether any of these extensions is locked out by too many wrong PINs.
     fn is_pin_barred(&self, extensions: &[TenantKey<Extension>]) -> bool {
         let now = self.state.meta.now;
         let rows = extensions.iter().filter_map(|key| self.state.usage.get(key));

@@ -1,4 +1,4 @@
-//! Callers who gave up: one row for each, until somebody has talked with the caller.
+//! Abandoned callers: one row per caller, until the caller has been reached.
 
 use strowger_model::call::LegRole;
 use strowger_model::command::{Action, Rejection, Reply};
@@ -13,7 +13,7 @@ use crate::site::{queue_key, site};
 
 const CUSTOMER: &str = "+861062345678";
 
-/// Somebody calls, waits for ten seconds and gives up.
+/// Calls, waits ten seconds and abandons.
 fn gives_up(world: &mut World, from: &str, to: &str) -> CallId {
     let call = world.call(from, to);
     world.advance(10_000);
@@ -21,7 +21,7 @@ fn gives_up(world: &mut World, from: &str, to: &str) -> CallId {
     call
 }
 
-/// Number, how often, and how long each has waited in all.
+/// Each abandoned caller's number, abandon count and total wait.
 fn listed(world: &World) -> Vec<(String, u32, u64)> {
     world.state(|state| {
         let rows = state.unreached.values();
@@ -78,7 +78,7 @@ fn call_to_the_customer_counts_only_when_it_is_answered() {
     for is_answered in [false, true] {
         let mut world = World::new();
         gives_up(&mut world, CUSTOMER, "4008");
-        // The route takes off the 0 before the number.
+        // The route strips the leading 0.
         let call = world.call("1005", "001062345678");
         let leg = world.leg(call, |role| matches!(role, LegRole::Trunk(..)));
         if is_answered {

@@ -1,5 +1,4 @@
-//! Callbacks where the agent is rung first: the offer, the customer's part, and the faults that can
-//! happen on either side.
+//! Agent-first callbacks: the offer, the call to the customer, and failures on either side.
 
 use proptest::prelude::*;
 use strowger_model::acd::agent::AgentState;
@@ -20,7 +19,7 @@ use crate::site::{address, site, tenant};
 
 const DESK: &str = "sip:1005@desk";
 
-/// The usual site, whose support rings the agent first.
+/// The default site, with agent-first callbacks on the support queue.
 fn agent_first() -> Site {
     let mut site = site();
     let spec = site.queues.get_mut(&QueueName::from("support"));
@@ -29,7 +28,7 @@ fn agent_first() -> Site {
     site
 }
 
-/// A customer at 1005 has taken a callback; nobody is at work.
+/// The customer at 1005 has requested a callback; no agent is signed in.
 fn world() -> (World, CallId) {
     let mut world = World::with_site(agent_first());
     world.register("1005", "desk", 7_200);
@@ -58,14 +57,14 @@ fn stands(world: &World, origin: CallId) -> Option<CallbackRow> {
     world.state(|state| state.callbacks.get(&origin).cloned())
 }
 
-/// The call that rings at an agent or dials the customer.
+/// The callback's current call, ringing an agent or dialling the customer.
 fn own(world: &World, origin: CallId) -> CallId {
     let row = stands(world, origin).expect("the callback stands");
     let call = row.state.call();
     call.unwrap_or_else(|| panic!("nothing is under way: {row:?}"))
 }
 
-/// The call that rings at bob, and bob's leg.
+/// The call offered to bob, and bob's leg.
 fn asked(world: &World, origin: CallId) -> (CallId, LegId) {
     let call = own(world, origin);
     (call, world.leg_at(call, "sip:1002@bob"))
@@ -147,7 +146,7 @@ fn a_missed_offer_goes_to_the_next_agent_and_is_no_attempt() {
     assert_eq!(attempts_recorded(&world, origin), 0);
     let row = stands(&world, origin).expect("it stands");
     assert_eq!(row.attempts, 0);
-    // Bob declines: only when both have missed it is amy asked again.
+    // Bob declines; amy is offered it again only after both have missed it.
     world.ends(second, leg, Cause::BUSY);
     assert_eq!(stands(&world, origin).map(|row| row.state), Some(CallbackState::Waiting));
     world.advance(4_999);
@@ -213,7 +212,7 @@ fn an_unreached_customer_frees_the_agent_and_is_tried_again() {
         world.advance(30_000);
         let (call, leg) = asked(&world, origin);
         world.answers(call, leg);
-        // This time nobody answers at all.
+        // This time the customer does not answer.
         world.advance(60_000);
         assert_eq!(world.cdr(call).disposition, Disposition::NoAnswer);
         assert!(stands(&world, origin).is_none(), "two were allowed");
@@ -256,7 +255,7 @@ fn an_agent_who_hangs_up_first_takes_the_call_from_the_customer() {
 
 #[test]
 fn a_node_that_dies_in_any_state_dials_nobody_twice() {
-    // While an agent is asked: nothing has happened yet.
+    // During the offer: no attempt is counted.
     let (mut world, origin) = world();
     works(&mut world, "bob");
     let (call, _) = asked(&world, origin);
@@ -266,7 +265,7 @@ fn a_node_that_dies_in_any_state_dials_nobody_twice() {
     assert_eq!(attempts_recorded(&world, origin), 0);
     let (again, leg) = asked(&world, origin);
     assert_ne!(world.row(again).owner, owner);
-    // While the customer is dialled: the attempt is over.
+    // While dialling the customer: the attempt is counted.
     world.answers(again, leg);
     let owner = world.row(again).owner;
     world.node_down(owner.0, 1);
@@ -296,7 +295,7 @@ fn a_cancelled_callback_stops_ringing_everywhere() {
     assert_eq!((world.word(call).as_str(), world.agent("bob")), ("over", AgentState::Ready));
     assert_eq!(world.cdr(call).disposition, Disposition::NoAnswer);
 
-    // A supervisor hangs up the ringing call: the agent is not rung again at once.
+    // A supervisor hangs up the offer: the agent is not rung again immediately.
     let (mut world, origin) = self::world();
     works(&mut world, "bob");
     let (call, _) = asked(&world, origin);
@@ -397,7 +396,7 @@ fn round() -> impl Strategy<Value = Round> {
     ]
 }
 
-/// A node dies and starts again.
+/// Crashes and restarts the node that owns the call.
 fn lose(world: &mut World, call: CallId) {
     let owner = world.row(call).owner;
     let life = world.state(|state| state.nodes[&owner].incarnation);
@@ -418,7 +417,7 @@ proptest! {
         works(&mut world, "bob");
         let mut attempts = 0;
         for round in rounds {
-            // Until it rings again: a pause, a phone's rest, missed offers.
+            // Wait out any auto-pause, phone backoff or missed-offer delay until the next offer.
             for _ in 0..100 {
                 let row = stands(&world, origin);
                 if row.is_none_or(|row| matches!(row.state, CallbackState::Offered { .. })) {

@@ -1,5 +1,4 @@
-//! The moment an agent answers: the announcement that the agent hears before the caller, and
-//! answers that come too late.
+//! Agent answer: the whisper announcement before bridging, and late answers.
 
 use strowger_model::acd::agent::{AgentActivity, AgentState};
 use strowger_model::call::reconcile::{
@@ -17,7 +16,7 @@ const SALES: BlobId = BlobId([8; 32]);
 const MUSIC: BlobId = BlobId([2; 32]);
 const GREETING: BlobId = BlobId([1; 32]);
 
-/// The usual site, where agents hear an announcement with each call of support.
+/// The default site, with a whisper announcement on the support queue.
 fn told() -> Site {
     let mut site = site();
     let spec = site.queues.get_mut(&QueueName::from("support"));
@@ -36,7 +35,7 @@ fn at_work(site: Site, agents: &[&str]) -> World {
     world
 }
 
-/// A bridged call with both legs up, its owner seeing nothing played yet.
+/// A bridged call with both legs up, before its owner has played any announcement.
 fn bridged(world: &mut World) -> (CallRow, LegId, LegId, CallObserved) {
     let call = world.call("anonymous", "4008");
     let far = world.far_leg(call);
@@ -63,7 +62,7 @@ fn bridged(world: &mut World) -> (CallRow, LegId, LegId, CallObserved) {
     (row, caller, far, seen)
 }
 
-/// The audio that each leg is to hear from now on, where that changes.
+/// The audio changes that reconciliation plans, per leg.
 fn heard(row: &CallRow, seen: &CallObserved) -> Vec<(LegId, Audio)> {
     let effects = reconcile_plan(Some(row), seen).into_iter();
     effects
@@ -87,7 +86,7 @@ fn an_agent_hears_the_announcement_before_both_are_bridged() {
     seen.legs.get_mut(&far).expect("it is up").audio = whisper.1;
     assert_eq!(heard(&row, &seen), []);
 
-    // The greeting that the caller was hearing goes on, and the music after it.
+    // The caller's greeting continues, followed by music.
     seen.greeted = false;
     let mut greeted = row.clone();
     greeted.greeting = Some(GREETING);
@@ -140,7 +139,7 @@ fn an_agent_who_holds_hears_the_announcement_after_resuming() {
     world.observe(row.id, vec![held(far, false)]);
     let row = world.row(row.id);
     assert_eq!(heard(&row, &seen), [(far, Audio::Whisper(SALES))]);
-    // When the caller holds, the announcement goes on, and the caller's audio does not change.
+    // If the caller holds, the whisper continues and the caller's audio is unchanged.
     world.observe(row.id, vec![held(caller, true)]);
     let row = world.row(row.id);
     assert_eq!(heard(&row, &seen), [(far, Audio::Whisper(SALES))]);
@@ -162,7 +161,7 @@ fn a_caller_who_leaves_during_the_announcement_ends_the_call() {
 
 #[test]
 fn a_caller_left_during_the_announcement_gets_the_next_agent() {
-    // How the agent's leg ended, and whether that is held against the agent.
+    // The agent leg's cause, the resulting agent state, and the missed count.
     let table = [
         (Cause::NORMAL, AgentState::Ready, 1),
         (Cause::SILENCE, AgentState::NoPhone, 0),
@@ -266,7 +265,7 @@ fn the_announcement_comes_from_the_site_in_force_at_the_answer() {
     assert_eq!(world.row(other).pending_whisper(), None);
 }
 
-/// These phones answer at the moment they are told to stop.
+/// A world in which the `crossing` phones answer just as they are cancelled.
 fn crossing(site: Site, agents: &[&str], crossing: &[&str]) -> World {
     let mut world = at_work(site, agents);
     for extension in crossing {
@@ -291,7 +290,7 @@ fn an_answer_after_the_caller_has_left_is_not_counted() {
     world.advance(3_000);
     world.leaves(call);
     let leg = late_leg(&world, call, "amy");
-    // The record does not wait for the late-answer notice.
+    // The CDR does not wait for the late-answer notice.
     let cdr = world.cdr(call);
     assert_eq!(cdr.disposition, Disposition::Abandoned);
     assert_eq!((cdr.talk_ms, cdr.agent.clone()), (0, None));
@@ -357,12 +356,12 @@ fn the_record_does_not_wait_for_a_late_answer_notice() {
     assert_eq!(world.agent("amy"), AgentState::WrapUp, "she is done");
     // Hanging up a call that is over changes nothing.
     assert_eq!(world.act(Action::Hangup { call }), Reply::Done);
-    // An owner that never reports is not waited for.
+    // The call times out if its owner never reports.
     world.advance(40_000);
     assert!(!world.is_live(call));
     assert_eq!(world.agent("bob"), AgentState::Ready);
     let mut kept = world.cdr(call);
-    // The time of the wrap-up is added when it is over.
+    // Wrap-up time is appended when wrap-up ends.
     kept.counted.truncate(cdr.counted.len());
     assert_eq!(kept, cdr, "the rest of the record stays as it was");
 }
@@ -395,7 +394,7 @@ fn an_answer_at_the_end_of_the_offer_has_one_outcome() {
         let tick = Command::Tick;
         let answer = Command::CallObserved { call, epoch: world.row(call).epoch, observations: vec![answered(leg)] };
         world.set_phase(call, leg, LegPhase::Proposed);
-        // One entry: the same stamp for both, in either order.
+        // Both commit in one log entry with the same timestamp, in either order.
         let both = if answer_first { [answer, tick] } else { [tick, answer] };
         world.propose_all(&both);
         world.run();

@@ -1,4 +1,4 @@
-//! Callbacks: which customers are called back, when, how often, and by which agents.
+//! Callbacks: eligibility, ordering, retries and agent selection.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::acd::callback::CallbackState;
@@ -43,7 +43,7 @@ pub fn press(world: &mut World, call: CallId) {
     world.run();
 }
 
-/// A caller at an extension who waits 6 s and takes a callback.
+/// An extension calls, waits 6 s and requests a callback.
 pub fn taken(world: &mut World, from: &str) -> CallId {
     let call = world.call(from, "4008");
     world.advance(6_000);
@@ -53,7 +53,7 @@ pub fn taken(world: &mut World, from: &str) -> CallId {
     call
 }
 
-/// The attempt under way for a callback.
+/// A callback's attempt in progress.
 pub fn attempt(world: &World, origin: CallId) -> Option<CallId> {
     world.state(|state| match &state.callbacks.get(&origin)?.state {
         CallbackState::Dialling { call, .. } => Some(*call),
@@ -134,7 +134,7 @@ fn the_key_works_neither_too_early_nor_without_a_proved_number() {
     world.advance(1);
     press(&mut world, early);
     assert_eq!(world.word(early), "over");
-    // Anybody may write any number into an INVITE.
+    // The caller ID of an unauthenticated INVITE can be spoofed.
     let claimed = world.call("claims +861062345678", "4008");
     let outside = world.call("via-out", "4008");
     world.advance(10_000);
@@ -246,7 +246,7 @@ fn callers_are_told_a_place_behind_the_callbacks_before_them() {
     let origin = taken(&mut world, "1006");
     let last = world.call("1007", "4008");
     assert_eq!((place(&world, first), place(&world, last)), (Some(1), Some(3)));
-    // While a callback rests because its customer was not reached, the next caller has its place.
+    // A callback that awaits a retry does not count towards positions.
     world.leaves(first);
     bob_works(&mut world);
     assert_eq!(world.offered_to(last).as_deref(), Some("bob"));
@@ -319,7 +319,7 @@ fn callbacks_are_suspended_with_their_queue() {
 fn a_customer_who_asks_twice_is_called_once() {
     let mut world = world();
     world.register("1005", "desk", 36_000);
-    // Both calls wait, and each asks.
+    // Both calls are queued, and each requests a callback.
     let first = world.call("1005", "4008");
     let second = world.call("1005", "4008");
     world.advance(6_000);
@@ -331,7 +331,7 @@ fn a_customer_who_asks_twice_is_called_once() {
 
 #[test]
 fn a_callback_without_a_prefix_finds_its_way_out_by_the_routes() {
-    // The number as the carrier sends it, the route with the digits that it removes, and what is dialled.
+    // The number as the carrier sends it, the route's prefix and strip count, and the number dialled.
     for (number, (prefix, strip), dialled) in [
         ("+19175550123", ("9", 1), "+19175550123"),
         ("9175550123", ("9", 1), "9175550123"),
@@ -454,7 +454,7 @@ fn an_operator_can_cancel_a_callback_in_any_state() {
     assert_eq!(world.act(withdraw(origin)), Reply::Done);
     let gone = world.act(withdraw(origin));
     assert!(matches!(refusal(&gone), Rejection::NotFound(_)), "{gone:?}");
-    // One of another tenant.
+    // Another tenant's callback.
     let origin = taken(&mut world, "1005");
     let foreign = world.propose(Command::Act { id: String::new(), tenant: "other".into(), action: withdraw(origin) });
     assert!(matches!(refusal(&foreign), Rejection::NotFound(_)));
@@ -465,7 +465,7 @@ fn an_operator_can_cancel_a_callback_in_any_state() {
     world.run();
     assert_eq!(world.cdr(call).disposition, Disposition::NoAnswer);
     assert_eq!(world.agent("bob"), AgentState::Ready);
-    // Resting.
+    // Awaiting a retry.
     let refuses = Phone::Refuses(486);
     world.phones.insert("sip:1005@desk".into(), refuses);
     let call = world.call("1005", "4009");
@@ -487,7 +487,7 @@ fn an_answer_after_the_cancellation_leads_nowhere() {
     bob_works(&mut world);
     let call = attempt(&world, origin).expect("bob is free for it");
     let leg = world.leg_at(call, "sip:1005@desk");
-    // Cancellation and answer are both on their way to the log, in either order.
+    // The cancellation and the answer may commit in either order.
     world.act(Action::Withdraw { callback: origin });
     world.answers(call, leg);
     assert_eq!(world.word(call), "over");

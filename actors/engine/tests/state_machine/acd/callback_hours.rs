@@ -1,4 +1,4 @@
-//! Hours of callbacks: when customers may be dialled, and how callbacks wait until then.
+//! Callback hours: when customers may be dialled, and how callbacks wait until then.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::acd::callback::CallbackState;
@@ -17,7 +17,7 @@ use crate::site::{queue_key, site};
 const HOUR: u64 = 3_600_000;
 const DAY: u64 = 24 * HOUR;
 
-/// The usual site, whose support calls back in office hours only.
+/// The default site, with support callbacks limited to office hours.
 fn office() -> Site {
     let mut site = site();
     let spec = HoursSpec {
@@ -33,7 +33,7 @@ fn office() -> Site {
     site
 }
 
-/// Open from the second to the fourth hour of each day from `BEGIN`.
+/// Open from hour 1 to hour 4 of each day, counted from `START_MS`.
 fn times(days: u64) -> Vec<OpenTimes> {
     let open = (0..days).map(|day| {
         let begin = BEGIN + day * DAY;
@@ -53,7 +53,7 @@ fn apply(world: &mut World, site: Site, base: u64, times: Vec<OpenTimes>) {
     assert_eq!(reply, Reply::Site { version: base + 1 });
 }
 
-/// The office at `BEGIN`, an hour before it opens. Agent and customer have fixed phones.
+/// The office at `START_MS`, an hour before it opens. The agent and the customer have static contacts.
 fn world() -> World {
     let mut world = World::new();
     apply(&mut world, office(), 1, times(15));
@@ -165,7 +165,7 @@ fn callback_hours_outlive_a_restart_and_change_with_the_site() {
     world.advance(HOUR / 2);
     let mut restarted = Copy::restored(&world.copy.rows);
     assert_eq!(restarted.words(), world.copy.words());
-    // Both go on from there alike.
+    // Both replicas must stay identical from here.
     let before = world.log.len();
     world.advance(HOUR / 2 + 1_000);
     for (meta, batch) in &world.log[before..] {
@@ -175,7 +175,7 @@ fn callback_hours_outlive_a_restart_and_change_with_the_site() {
     let call = world.state(|state| state.callbacks[&origin].state.call());
     let leg = world.leg_at(call.expect("it is dialled"), "sip:door@127.0.0.90");
     world.ends(call.expect("it is dialled"), leg, strowger_model::call::Cause::BUSY);
-    // The next site has no such hours: at any time.
+    // The next site version has no callback hours, so dialling is always allowed.
     let mut always = site();
     always.hours.clear();
     say(&mut world, Some(false), DAY);

@@ -1,4 +1,4 @@
-//! Agents with several phones, some of them registered and dead.
+//! Agents with several phones, some registered but unresponsive.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::call::reconcile::LegPhase;
@@ -8,7 +8,7 @@ use strowger_model::ids::CallId;
 
 use crate::harness::{World, agent_key, answered};
 
-/// Amy and bob are at work, amy with a desk phone and a mobile; a caller is offered to her.
+/// Amy and bob are signed in, amy with a desk phone and a mobile; a call is offered to her.
 fn offered() -> (World, CallId) {
     let mut world = World::at_work(&["amy", "bob"]);
     world.register("1001", "mobile", 3_600);
@@ -25,7 +25,7 @@ fn missed(world: &World, agent: &str) -> u32 {
 fn a_talk_survives_its_node_while_another_phone_is_told_to_stop() {
     let (mut world, call) = offered();
     let [desk, mobile] = ["sip:1001@desk", "sip:1001@mobile"].map(|at| world.leg_at(call, at));
-    // The mobile is dead: its leg has not ended when the node dies.
+    // The mobile is unresponsive, so its leg has not ended when the node fails.
     world.set_phase(call, desk, LegPhase::Proposed);
     world.observe(call, vec![answered(desk)]);
     assert_eq!(world.row(call).leg(mobile).map(|leg| leg.seen), Some(ObservedLegState::Fresh));

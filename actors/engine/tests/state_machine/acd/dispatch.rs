@@ -1,5 +1,5 @@
-//! The distributor: strategies, skills, steps, scores, the agent meant for a caller,
-//! ring-all, pauses, wrap-up, times and explanations.
+//! ACD dispatch: strategies, skills, relaxation steps, scores, preferred agents, ring-all, pauses, wrap-up, state times
+//! and routing explanations.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ use strowger_model::site::{AgentSpec, PauseSpec, QueueSpec, RelaxStep, Site, Str
 
 use crate::harness::{Phone, World, agent_key, agent_spec, refusal, site};
 
-/// An agent at a fixed device, at work at once.
+/// An agent with a static contact, signed in automatically.
 fn at_device(name: &str, place: u32, queues: &[&str]) -> (AgentId, AgentSpec) {
     let mut spec = agent_spec(None, queues, true);
     spec.contact = Some(format!("sip:{name}@127.0.0.91"));
@@ -24,7 +24,7 @@ fn at_device(name: &str, place: u32, queues: &[&str]) -> (AgentId, AgentSpec) {
     (AgentId::from(name), spec)
 }
 
-/// A site whose agents sit at fixed devices and serve `support`, changed by `with`.
+/// A site whose agents have static contacts and serve `support`, adjusted by `configure`.
 fn centre(names: &[&str], with: impl FnOnce(&mut Site)) -> World {
     let mut site = site();
     let named = (0u32..).zip(names);
@@ -64,7 +64,7 @@ fn step(after_s: u64, skills: Option<&str>, queues: &[&str], teams: &[&str]) -> 
     }
 }
 
-/// Everybody answers at once.
+/// Makes these agents' phones answer immediately.
 fn all_answer(world: &mut World, names: &[&str]) {
     for name in names {
         let uri = format!("sip:{name}@127.0.0.91");
@@ -79,8 +79,7 @@ fn explanations(world: &World, call: CallId) -> Vec<RoutingExplanation> {
     rows.map(|row| row.expect("of this version")).collect()
 }
 
-/// Serves callers one after the other, each talking for the given time. Returns the agents who took
-/// them.
+/// Serves callers in sequence with the given talk times. Returns the agents who answered.
 fn served(world: &mut World, talks_ms: &[u64]) -> Vec<String> {
     let mut by = Vec::new();
     for talk_ms in talks_ms {
@@ -96,7 +95,7 @@ fn served(world: &mut World, talks_ms: &[u64]) -> Vec<String> {
 #[test]
 fn each_strategy_asks_in_its_own_order() {
     let names = ["c", "a", "b"];
-    // Talks of 4 s and of 1 s in turn; agents are idle from the same moment on.
+    // Talk times of 4 s and 1 s; all agents start idle at the same instant.
     let talks = [4_000, 1_000, 1_000, 4_000, 1_000, 1_000];
     let table = [
         (Strategy::LongestIdle, ["a", "b", "c", "a", "b", "c"]),
@@ -286,7 +285,7 @@ fn age_goes_before_score_and_score_counts_over_all_queues() {
         call
     };
     assert_eq!(next(&mut world), vip);
-    // 30 + 2 against 3 × 4; ten seconds later 30 + 12 against 3 × 14.
+    // Support scores 30 + 2 and sales 3 × 4; ten seconds later they would score 30 + 12 and 3 × 14.
     assert_eq!(next(&mut world), support);
     let other = world.call("anonymous", "4008");
     world.act(weigh(other, 100_000));
@@ -341,7 +340,7 @@ fn a_caller_waits_for_one_agent_and_then_for_any() {
         world.agent_answers(second);
         let call = world.call("anonymous", "4008");
         assert_eq!(prefer(&mut world, call, "b"), Reply::Done);
-        // The other agent becomes free first, and is not asked.
+        // The other agent becomes free first, but gets no offer.
         world.leaves(first);
         world.advance(10_000);
         assert_eq!(world.agent("a"), AgentState::Ready);
@@ -414,7 +413,7 @@ fn an_agent_who_missed_a_caller_is_skipped_while_others_work() {
     assert_eq!(world.offered_to(call).as_deref(), Some("b"));
     world.agent_answers(other);
     world.advance(15_000);
-    // A talks on; b has missed the caller and is not asked again.
+    // Agent a is still talking; b has missed the call and is not offered it again.
     world.advance(60_000);
     assert_eq!(world.offered_to(call), None);
     assert_eq!(world.agent("b"), AgentState::Ready);

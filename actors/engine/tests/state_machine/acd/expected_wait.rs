@@ -1,18 +1,17 @@
-//! How good the estimated wait is: days with callers who wait, compared with their true waits.
+//! Accuracy of the estimated wait time, compared with actual waits in simulated days.
 
 use strowger_model::site::Strategy;
 
 use crate::machine::simulated_day::{Line, Rehearsal, Spread, Told};
 
-/// Callers who wait less than this are left out: a few seconds more or less are a large part
-/// of a short wait, and nothing a caller would notice.
+/// Shorter waits are excluded: an error of a few seconds is large relative to them, but no caller would notice it.
 const WAITED_MIN_MS: u64 = 15_000;
 
-/// A day of the rehearsal.
+/// A simulated day's parameters.
 struct Day {
     name: &'static str,
     agents: usize,
-    /// Callers in the time in which all agents together can serve one hundred.
+    /// Offered load, as a percentage of all agents' capacity.
     load: f64,
     talk: Spread,
     patience: Option<Spread>,
@@ -50,7 +49,7 @@ fn days() -> Vec<Day> {
     ]
 }
 
-/// Plays a day until so many callers have come. Returns those who were told a wait and served.
+/// Simulates a day until `callers` have arrived. Returns those who got an estimate and were served.
 fn play(seed: u64, day: &Day, callers: usize) -> Vec<Told> {
     let cycle = mean(day.talk) + RING_MS + WRAP_S as f64 * 1_000.0;
     let pause = cycle / day.agents as f64 * 100.0 / day.load * day.queues as f64;
@@ -67,7 +66,7 @@ fn play(seed: u64, day: &Day, callers: usize) -> Vec<Told> {
     let ring = Spread::Lognormal(RING_MS, 0.5);
     let mut centre = Rehearsal::new(seed, &lines, &staff, ring);
     while centre.calls.len() < callers {
-        // Callers come in waves, as they do: a rush of half an hour, then a slack one.
+        // Callers arrive in waves: a busy half hour, then a quiet one.
         let rush = (centre.world.now / 1_800_000).is_multiple_of(2);
         let pause = if rush { pause * 0.8 } else { pause * 1.3 };
         for queue in 0..day.queues {
@@ -79,7 +78,7 @@ fn play(seed: u64, day: &Day, callers: usize) -> Vec<Told> {
     told.filter(|one| one.expected_ms.is_some() && one.waited_ms >= Some(WAITED_MIN_MS)).collect()
 }
 
-/// The median error: how far off the estimate is, as a part of the true wait.
+/// The median error of the estimate, relative to the actual wait.
 fn median_error(told: &[Told]) -> f64 {
     let mut errors: Vec<f64> = told
         .iter()
@@ -92,20 +91,20 @@ fn median_error(told: &[Told]) -> f64 {
     errors.get(errors.len() / 2).copied().unwrap_or(f64::NAN)
 }
 
-/// The median wait, s.
+/// The median wait in seconds.
 fn middle_wait_s(told: &[Told]) -> f64 {
     let mut waits: Vec<u64> = told.iter().filter_map(|one| one.waited_ms).collect();
     waits.sort_unstable();
     waits.get(waits.len() / 2).map_or(f64::NAN, |ms| *ms as f64 / 1_000.0)
 }
 
-/// The sum of the estimates over the sum of the true waits.
+/// The sum of the estimates divided by the sum of the actual waits.
 fn bias(told: &[Told]) -> f64 {
     let sum = |of: fn(&Told) -> Option<u64>| -> f64 { told.iter().filter_map(of).map(|ms| ms as f64).sum() };
     sum(|one| one.expected_ms) / sum(|one| one.waited_ms)
 }
 
-/// Plays all the days. The median error of each may be `each_max`, that of all together a quarter.
+/// Simulates all days. The median error may be at most `day_error_max` per day, and 25% overall.
 fn rehearse(seed: u64, callers: usize, each_max: f64) {
     println!("seed {seed}: median of |told - waited| / waited, of callers who waited 15 s or more");
     let mut all = Vec::new();
@@ -137,7 +136,7 @@ fn rehearse(seed: u64, callers: usize, each_max: f64) {
 
 #[test]
 fn waits_are_estimated_within_a_quarter() {
-    // A few hundred callers of one day leave much to chance.
+    // A few hundred callers per day give a noisy median, hence the wider bound.
     rehearse(1, 300, 0.4);
 }
 

@@ -1,6 +1,6 @@
-//! Each strategy keeps its own order over thousands of assignments of a random day, and the fair
-//! ones spread equal calls evenly. The test keeps its own books about each agent, from what happens
-//! in the calls; it does not read the exchange's rows.
+//! Each strategy preserves its order over thousands of assignments in a random day, and the fair ones spread equal
+//! calls evenly. The test keeps an independent model of each agent, derived from the calls; it does not read the
+//! engine's agent rows.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ const AGENTS: usize = 8;
 const TALK_MS: f64 = 120_000.0;
 const WRAP_S: u64 = 15;
 
-/// The state of an agent in the books.
+/// An agent's state in the model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Doing {
     Nothing,
@@ -22,7 +22,6 @@ enum Doing {
     WrapUp(u64),
 }
 
-/// The book of one agent.
 #[derive(Clone, Debug)]
 struct Book {
     doing: Doing,
@@ -33,21 +32,21 @@ struct Book {
     place: u64,
 }
 
-/// The books of all agents, and the results.
+/// The reference model of all agents, and the results.
 struct Books {
     strategy: Strategy,
     all: BTreeMap<AgentId, Book>,
     offers: u64,
-    /// Assignments, and those in which several agents could have been asked.
+    /// Assignments, and those with several eligible agents.
     assigned: usize,
     choices: usize,
-    /// Offers to an agent though another agent's turn came first.
+    /// Offers that skipped an agent who ranked higher.
     inversions: Vec<String>,
-    /// Callers served before one who came earlier.
+    /// Callers served ahead of an earlier arrival.
     overtaken: usize,
-    /// The largest difference of handled calls between two agents at any time.
+    /// The largest difference in handled calls between two agents at any time.
     spread: u64,
-    /// Of the strategy random: times drawn, the mean and the variance of that.
+    /// For the random strategy: each agent's draws, with their expected value and variance.
     drawn: BTreeMap<AgentId, (f64, f64, f64)>,
 }
 
@@ -77,7 +76,7 @@ impl Books {
         }
     }
 
-    /// The agent with the lowest value has the first turn; equal ones by name.
+    /// The lowest rank is offered first; ties are broken by name.
     fn turn(&self, book: &Book) -> (u64, u64) {
         match self.strategy {
             Strategy::LongestIdle => (book.idle_since, 0),
@@ -96,7 +95,7 @@ impl Books {
             .collect()
     }
 
-    /// Enters what has happened: answers, ends, wrap-ups that are over, then new offers.
+    /// Updates the model with answers, hangups and expired wrap-ups, then with new offers.
     fn keep(&mut self, centre: &Rehearsal) {
         let now = centre.world.now;
         for (agent, book) in &mut self.all {
@@ -107,7 +106,7 @@ impl Books {
                         book.doing = Doing::Talking(call, told.entered + told.waited_ms.unwrap_or(0));
                         book.calls += 1;
                     } else if told.agent.is_some() {
-                        // Another agent was faster: nothing is counted for this one.
+                        // Another agent answered first, so nothing is counted for this one.
                         book.doing = Doing::Nothing;
                     }
                 }
@@ -128,8 +127,7 @@ impl Books {
         self.keep_offers(centre);
     }
 
-    /// Looks at the calls in the order they came: of two offers made at one moment, the first
-    /// caller's was made first.
+    /// Checks calls in arrival order, since simultaneous offers are made to the earlier caller first.
     fn keep_offers(&mut self, centre: &Rehearsal) {
         let mut passed = false;
         for call in &centre.live {
@@ -180,7 +178,7 @@ impl Books {
     }
 }
 
-/// Plays a day of one strategy until so many calls are assigned.
+/// Simulates a day with one strategy until `assigned` calls have been assigned.
 fn play(strategy: Strategy, talk: Spread, load: f64, assigned: usize, seed: u64) -> Books {
     let cycle = TALK_MS + WRAP_S as f64 * 1_000.0;
     let line = Line {
@@ -191,7 +189,7 @@ fn play(strategy: Strategy, talk: Spread, load: f64, assigned: usize, seed: u64)
         patience: None,
     };
     let ring = match strategy {
-        // Long enough for callers to come while others ring.
+        // Long enough for new callers to arrive while others are ringing.
         Strategy::RingAll => Spread::Constant(3_000.0),
         _ => Spread::Constant(0.0),
     };
@@ -232,7 +230,7 @@ fn every_strategy_holds_its_order(assigned: usize, seed: u64) {
             }
             for (agent, (drawn, mean, variance)) in &books.drawn {
                 let off = (drawn - mean) / variance.sqrt();
-                // Five times the standard deviation: by chance, once in two million draws.
+                // Five standard deviations: exceeded by chance once in two million draws.
                 assert!(off.abs() < 5.0, "seed {seed}: {agent} {drawn} times, not {mean:.0}");
             }
         }

@@ -1,4 +1,4 @@
-//! Callers of a queue whom an agent holds for long.
+//! Queue callers whom an agent keeps on hold for too long.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::ids::{CallId, LegId};
@@ -8,10 +8,10 @@ use strowger_model::time::TimeMs;
 use crate::harness::{World, held, site};
 use crate::pbx::transfer::{hangs_up, transfers};
 
-/// After so long on hold callers go back to the queue.
+/// Hold time after which a caller returns to the queue.
 const RETURN_MS: u64 = 300_000;
 
-/// Amy talks with a caller and holds: the call, and her leg.
+/// Amy answers a call and puts it on hold. Returns the call and her leg.
 fn on_hold() -> (World, CallId, LegId) {
     let mut site = site();
     for queue in site.queues.values_mut() {
@@ -30,7 +30,7 @@ fn on_hold() -> (World, CallId, LegId) {
     (world, call, amy)
 }
 
-/// True if supervisors are told that the caller is held for too long.
+/// True if the hold is flagged to supervisors as overdue.
 fn is_told(world: &World, call: CallId) -> bool {
     let now = TimeMs(world.now);
     world.state(|state| state.overdue_hold(&state.calls[&call], now).is_some())
@@ -67,7 +67,7 @@ fn caller_waits_while_the_agent_asks_a_colleague() {
     world.answers(asked, colleague);
     world.advance(RETURN_MS);
     assert_eq!(world.word(call), "held");
-    // A hold that begins anew counts from then on.
+    // A new hold restarts the timer.
     world.observe(call, vec![held(amy, false)]);
     world.observe(call, vec![held(amy, true)]);
     hangs_up(&mut world, asked, colleague);

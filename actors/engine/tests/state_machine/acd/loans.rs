@@ -1,4 +1,4 @@
-//! Agent loans: dispatch, expiry and removal of the queue.
+//! Temporary assignments: dispatch, expiry and removal of the queue.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::acd::skill::SkillRule;

@@ -1,4 +1,4 @@
-//! A supervisor listens to a talk, whispers, joins or takes over.
+//! Supervisor monitoring: listen, whisper, barge-in and takeover.
 
 use std::collections::BTreeSet;
 
@@ -26,7 +26,7 @@ fn listen(call: CallId, mode: MonitorMode) -> Action {
     Action::Listen { call, at: Extension::from("1006"), mode, whisper_to: None }
 }
 
-/// The supervisor's phone answers by itself.
+/// Starts monitoring from a phone that auto-answers. Returns the supervisor's leg.
 fn listens(world: &mut World, call: CallId, mode: MonitorMode) -> LegId {
     world.phones.insert(SUPERVISOR.into(), Phone::Answers);
     assert_eq!(world.act(listen(call, mode)), Reply::Done);
@@ -34,7 +34,7 @@ fn listens(world: &mut World, call: CallId, mode: MonitorMode) -> LegId {
     world.leg_at(call, SUPERVISOR)
 }
 
-/// A customer talks with amy: the call, and the legs of both.
+/// Connects a queue caller to amy. Returns the call, the caller's leg and amy's leg.
 fn served(world: &mut World) -> (CallId, LegId, LegId) {
     world.register("1006", "desk", 3_600);
     let call = world.call("anonymous", "4008");
@@ -42,7 +42,7 @@ fn served(world: &mut World) -> (CallId, LegId, LegId) {
     (call, world.caller_leg(call), world.far_leg(call))
 }
 
-/// Gives a command with the token of a supervisor who sees this queue only.
+/// Submits `action` with a supervisor token scoped to `queue`.
 fn act_for(world: &mut World, queue: &str, action: Action) -> Reply {
     let spec = TokenSpec {
         tenant: tenant(),
@@ -76,7 +76,7 @@ fn give(world: &mut World, author: Author, action: Action) -> Reply {
     }))
 }
 
-/// The party that a phone is shown that shows `told` now.
+/// The connected-party update due for a phone that currently displays `current`.
 fn shown(world: &World, call: CallId, leg: LegId, told: Option<&PresentedParty>) -> Option<PresentedParty> {
     world.state(|state| {
         let row = &state.calls[&call];
@@ -93,7 +93,7 @@ fn caller_never_hears_a_whisper() {
     let mut world = World::at_work(&["amy"]);
     let (call, caller, amy) = served(&mut world);
     let own = listens(&mut world, call, MonitorMode::Hears);
-    // The sound of the two stays as it was.
+    // Silent monitoring leaves both parties' audio unchanged.
     all_talk(&world, call, &[caller, amy]);
     assert_eq!(hears(&world, call, own), mix([caller, amy]));
     assert_eq!(world.act(listen(call, MonitorMode::Whispers)), Reply::Done);
@@ -158,7 +158,7 @@ fn supervisor_stays_when_the_caller_is_passed_on() {
 
 #[test]
 fn listener_follows_the_agent_into_a_joined_call() {
-    // The supervisor listens already, or the phone still rings.
+    // The monitor leg is either answered or still ringing.
     for is_up in [true, false] {
         let mut world = phones();
         let (call, caller, called) = talk(&mut world, "1001", "1002");
@@ -279,7 +279,7 @@ fn phone_of_the_agent_says_so_unless_it_is_hidden() {
 
 #[test]
 fn phone_says_so_in_every_talk_and_no_longer_than_that() {
-    // The phone has dialled a number outside, of which it is told nothing else.
+    // An outbound call, which otherwise gets no connected-party update.
     let mut world = phones();
     let (call, caller, _) = talk(&mut world, "1001", "05550");
     assert_eq!(shown(&world, call, caller, None), None);
@@ -290,7 +290,7 @@ fn phone_says_so_in_every_talk_and_no_longer_than_that() {
     assert_eq!(shown(&world, call, caller, None), None);
     let plain = shown(&world, call, caller, Some(&told)).expect("the words have to go");
     assert_eq!((&*plain.before, &*plain.shown.number), ("", "05550"));
-    // Three talk.
+    // Three-way conference.
     let mut world = World::at_work(&["amy"]);
     let (call, _, amy) = served(&mut world);
     let (to, by) = (Some("1003".to_string()), None);
@@ -338,7 +338,7 @@ fn nobody_listens_where_nobody_talks() {
     let own = world.act(party);
     let why = format!("1002 takes part in {call} already");
     assert_eq!(refusal(&own), &Rejection::Conflict(why));
-    // A phone that does not answer stops ringing, and nothing has changed.
+    // An unanswered monitor leg times out without affecting the call.
     assert_eq!(world.act(listen(call, MonitorMode::Joins)), Reply::Done);
     world.run();
     world.advance(60_000);

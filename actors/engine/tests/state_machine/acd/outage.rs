@@ -14,7 +14,7 @@ use crate::pbx::transfer::hears;
 
 const NOTICE: BlobId = BlobId([9; 32]);
 
-/// For a minute, for callers from Berlin.
+/// Starts a one-minute outage for callers from Berlin.
 fn start(world: &mut World, queue: Option<&str>) {
     let now = world.state(|state| state.meta.now);
     let row = OutageRow {

@@ -1,4 +1,4 @@
-//! Queues and agents: which agent is offered which call, and how agents' time is counted.
+//! Queues and agents: call distribution and agent time accounting.
 
 use strowger_model::acd::agent::{AgentActivity, AgentState};
 use strowger_model::call::reconcile::LegPhase;
@@ -43,7 +43,7 @@ fn the_longest_idle_agent_is_asked_first() {
     let asked: Vec<_> = calls.iter().map(|call| world.offered_to(*call)).collect();
     let names: Vec<&str> = asked.iter().flatten().map(String::as_str).collect();
     assert_eq!(names, ["cat", "amy", "bob"]);
-    // Cat's call ends first, so cat has been idle longest and is asked first next time.
+    // Cat's call ends first, so cat is the longest idle in the next round.
     for call in [calls[0], calls[2], calls[1]] {
         world.agent_answers(call);
         world.leaves(call);

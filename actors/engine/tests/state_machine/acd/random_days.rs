@@ -1,9 +1,8 @@
-//! Random days of the distributor, over random sites: strategies, rules, steps, weights, waits for
-//! one agent. Each entry is compared with the reference, which does not know how the state keeps
-//! its pools.
+//! ACD property tests: simulated days on random sites (strategies, skill rules, relaxation steps, weights, sticky
+//! agents). Each log entry is checked against a reference model that is independent of the state's pool indexes.
 //!
-//! A failing day is shortened and printed with the seed of its run. `STROWGER_SEED` and
-//! `STROWGER_ASSIGNMENTS` repeat or lengthen a run.
+//! A failing day is shrunk and printed with its seed. `STROWGER_SEED` and `STROWGER_ASSIGNMENTS` reproduce or extend a
+//! run.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
@@ -25,7 +24,7 @@ const AGENTS: [&str; 8] = ["a0", "a1", "a2", "a3", "a4", "a5", "a6", "a7"];
 const SKILLS: [&str; 3] = ["lang", "tv", "radio"];
 const RULES: [&str; 6] = ["", "", "lang", "lang>=2 & tv", "tv | radio>=2", "radio"];
 
-/// A queue of a random site, by numbers that pick among what there is.
+/// Generated queue parameters. `strategy`, `rule` and `step` index into fixed choices.
 #[derive(Clone, Debug)]
 struct Line {
     strategy: u8,
@@ -38,10 +37,10 @@ struct Line {
     missed_max: u32,
 }
 
-/// An agent of a random site.
+/// Generated agent parameters.
 #[derive(Clone, Debug)]
 struct Person {
-    /// Bits of the queues served.
+    /// Bitmask of the queues served.
     queues: u8,
     levels: [u8; 3],
     team: bool,
@@ -68,7 +67,7 @@ enum Step {
         call: u8,
         fails: bool,
     },
-    /// A call ends at the caller.
+    /// The caller hangs up.
     Leave {
         call: u8,
     },
@@ -87,7 +86,7 @@ enum Step {
     Pass {
         ms: u64,
     },
-    /// The site changes: these strategies from now on.
+    /// Reapplies the site with the strategies rotated.
     Site {
         turn: u8,
     },
@@ -141,7 +140,7 @@ fn rule(place: u8) -> SkillRule {
     SkillRule::parse(RULES[usize::from(place) % RULES.len()]).expect("a rule")
 }
 
-/// Steps that widen a rule, by number; half of them none.
+/// Relaxation steps for a generated `kind`; half of the kinds have none.
 fn relax(kind: u8) -> Vec<RelaxStep> {
     let step = |after_ms, skills: Option<u8>, queue: Option<&str>, team: bool| RelaxStep {
         after_ms,
@@ -158,7 +157,7 @@ fn relax(kind: u8) -> Vec<RelaxStep> {
     }
 }
 
-/// The site of a plan, with the strategies turned by some places.
+/// Builds the plan's site, with the strategies rotated by `rotation`.
 fn site_of(plan: &Plan, turn: u8) -> Site {
     let mut site = site();
     site.queues.clear();
@@ -195,7 +194,7 @@ fn site_of(plan: &Plan, turn: u8) -> Site {
         let queues: Vec<&str> = served.map(|(_, name)| *name).collect();
         let mut spec = agent_spec(None, &queues, true);
         spec.contact = Some(format!("sip:{name}@127.0.0.91"));
-        // Not the order of the names, so that ties by name show.
+        // Differs from name order, to expose ties broken by name.
         spec.place = (place * 5) % 8;
         spec.wrap_ms = person.wrap_s.map(|s| s * 1_000);
         spec.team = person.team.then(|| TeamName::from("night"));
@@ -217,7 +216,7 @@ fn is_offered(call: &strowger_model::call::CallRow) -> bool {
     call.visit.as_ref().is_some_and(|visit| !visit.offers.is_empty())
 }
 
-/// A leg that rings at an agent of an offered call.
+/// Picks a ringing agent leg of an offered call.
 fn ringing(world: &World, n: u8) -> Option<(CallId, strowger_model::ids::LegId)> {
     let call = pick(world, n, is_offered)?;
     let row = world.row(call);
@@ -282,7 +281,7 @@ fn play(world: &mut World, plan: &Plan, step: &Step) {
     world.run();
 }
 
-/// Plays a day and returns the world after it.
+/// Simulates a day and returns the resulting world.
 fn day(plan: &Plan, steps: &[Step], check_every: u64) -> World {
     let mut world = World::with_site(site_of(plan, 0));
     world.check_every = check_every;
@@ -322,8 +321,8 @@ fn from_environment(name: &str, default: u64) -> u64 {
     given.unwrap_or(default)
 }
 
-/// Plays days until enough assignments were compared with the reference, on so many processors.
-/// Each processor has a seed of its own, which follows the one before.
+/// Simulates days on `threads` threads until `target` assignments have been checked against the reference model. The
+/// threads use consecutive seeds.
 fn many_days(wanted: usize, seed: u64, check_every: u64, processors: usize) {
     let begun = Instant::now();
     let counts = Counts::default();
@@ -343,7 +342,7 @@ fn many_days(wanted: usize, seed: u64, check_every: u64, processors: usize) {
     );
 }
 
-/// Counts over all processors so far.
+/// Running totals across threads.
 #[derive(Default)]
 struct Counts {
     assigned: AtomicUsize,
@@ -351,7 +350,7 @@ struct Counts {
     days: AtomicUsize,
 }
 
-/// The days of one seed, until all together have made enough assignments.
+/// Simulates days from one seed until the shared assignment count reaches `target`.
 fn days_of(seed: u64, wanted: usize, check_every: u64, counts: &Counts) {
     let mut bytes = [0u8; 32];
     bytes[..8].copy_from_slice(&seed.to_le_bytes());

@@ -1,4 +1,4 @@
-//! Calling again soon: which callers take up which place.
+//! Redial: which callers resume their saved queue position.
 
 use strowger_model::call::Disposition;
 use strowger_model::ids::{CallId, QueueName};
@@ -16,7 +16,7 @@ fn kept(world: &World) -> usize {
     world.state(|state| state.places.len())
 }
 
-/// The callers of a queue in the order they will be served.
+/// The numbers of a queue's callers, in service order.
 fn line(world: &World, queue: &str) -> Vec<String> {
     world.state(|state| {
         let key = queue_key(queue);
@@ -45,7 +45,7 @@ fn calling_again_in_time_takes_up_the_place_and_the_turn() {
     world.sign_in("bob");
     assert_eq!(world.offered_to(again).as_deref(), Some("bob"));
     world.agent_answers(again);
-    // Figures and records know two calls, each with its own wait.
+    // Stats and CDRs count two calls, each with its own wait time.
     world.advance(5_000);
     world.leaves(again);
     let (left, served) = (world.cdr(first), world.cdr(again));
@@ -105,7 +105,7 @@ fn a_place_is_for_one_call_and_of_two_the_better_is_kept() {
     let again = world.call("1005", "4008");
     let once_more = world.call("1005", "4008");
     assert_eq!((place(&world, again), place(&world, once_more)), (Some(1), Some(3)));
-    // Leaving again keeps the same place again.
+    // Abandoning again saves the same position.
     world.leaves(again);
     let back = world.call("1005", "4008");
     assert_eq!(place(&world, back), Some(1));
@@ -155,7 +155,7 @@ fn a_call_lost_with_its_node_and_a_restart_cost_no_place() {
     let survivor = (1..=6).find(|at| world.state(|state| state.holder(crate::site::address(*at)) != Some(owner)));
     let survivor = survivor.expect("three nodes share the addresses");
     world.invite_at(survivor, "1006", "4008");
-    // No other node can have the address, and calls do not move to other addresses.
+    // No other node can take over the address, and calls never migrate between addresses.
     let others: Vec<u64> = (1..=3).filter(|node| *node != owner.0).collect();
     let address = world.row(first).address;
     world.bar(address, &others);
@@ -163,7 +163,7 @@ fn a_call_lost_with_its_node_and_a_restart_cost_no_place() {
     world.reconcile();
     assert_eq!(world.cdr(first).disposition, Disposition::NodeLost);
     assert_eq!(line(&world, "support"), ["1006"]);
-    // The rows alone are enough to restore the places.
+    // The stored rows suffice to restore the saved positions.
     let restarted = Copy::restored(&world.copy.rows);
     let places = world.state(|state| state.places.clone());
     assert_eq!(*restarted.state.read().places, places);

@@ -1,4 +1,4 @@
-//! The survey after the talk: which callers are asked, and where their answers stand.
+//! Post-call surveys: which callers are surveyed, and where the answers are stored.
 
 use std::collections::BTreeMap;
 
@@ -24,8 +24,8 @@ pub fn ask(into: &str) -> FlowStep {
     })
 }
 
-/// Both queues ask for a score, and whether the matter is settled. A score of 1 leads to `sales`. Amy and
-/// Dan are at work.
+/// Both queues ask for a score and whether the issue is resolved. A score of 1 routes to `sales`. Amy and Dan are
+/// signed in.
 fn world() -> World {
     let mut site = site();
     let steps = vec![
@@ -50,7 +50,7 @@ fn world() -> World {
     world
 }
 
-/// A caller talks with Amy for a minute: the call, and her leg.
+/// Connects a caller to Amy for one minute. Returns the call and her leg.
 fn talk(world: &mut World) -> (CallId, LegId) {
     let call = world.call("+4930555", "4008");
     world.agent_answers(call);

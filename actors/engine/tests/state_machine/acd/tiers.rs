@@ -1,4 +1,4 @@
-//! How the customers of a tier are served, and that nobody waits for ever because of them.
+//! Customer tiers: per-tier treatment, and starvation protection for other callers.
 
 use proptest::prelude::*;
 use strowger_model::ids::{AgentId, BlobId, CallId};
@@ -9,17 +9,17 @@ use crate::crm::customers::{LEE, profile, put};
 use crate::effort::cases;
 use crate::harness::{World, site, tenant};
 
-/// A wait after which nobody who came later goes first, ms.
+/// After this wait, a caller can no longer be overtaken.
 const AGE_MAX_MS: u64 = 60_000;
 
-/// The site with something more for one tier.
+/// The default site with `spec` configured for `tier`.
 fn with(tier: &str, spec: TierSpec) -> Site {
     let mut site = site();
     site.standing.tiers.insert(tier.to_owned(), spec);
     site
 }
 
-/// Lee calls, as a customer of this tier whom Bob looks after.
+/// Places a call from Lee, a customer in `tier` whose account owner is Bob.
 fn lee_calls(world: &mut World, tier: &str) -> CallId {
     let mut lee = profile("lee", &[LEE]);
     lee.tier = Some(tier.to_owned());
@@ -78,7 +78,7 @@ fn a_tier_with_a_goal_has_a_service_level_of_its_own() {
         world.leaves(call);
         let counted = figures(&world, "vip").expect("it has figures");
         assert_eq!(counted.abandoned_in_target, in_goal, "after {wait} ms");
-        // Somebody who calls again at once takes up the same place.
+        // Wait out the redial window, or the next call would resume this position.
         world.advance(120_000);
     }
     let counted = figures(&world, "vip").expect("it has figures");
@@ -88,7 +88,7 @@ fn a_tier_with_a_goal_has_a_service_level_of_its_own() {
     assert!(figures(&world, "gold").is_none(), "it has no goal");
 }
 
-/// Customers without a tier, of a heavy one, and of a heavier one.
+/// Customers with no tier, a high-weight tier and a higher-weight tier.
 const NUMBERS: [&str; 3] = ["+4930111111", "+4930222222", "+4930333333"];
 
 proptest! {
@@ -115,7 +115,7 @@ proptest! {
             world.advance(pause);
             waiting.push((world.call(NUMBERS[who], "4008"), world.now));
         }
-        // One agent comes and serves them all.
+        // A single agent signs in and drains the queue.
         world.sign_in("amy");
         world.run();
         while !waiting.is_empty() {

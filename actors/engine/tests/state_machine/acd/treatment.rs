@@ -1,4 +1,4 @@
-//! Waiting callers: what they are told, their keys, and the ways out of a queue.
+//! Queue treatment: announcements, DTMF options and queue exits.
 
 use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{Cause, Disposition, ExitCause};
@@ -19,7 +19,7 @@ fn queue(name: &str) -> Target {
     Target::Queue(QueueName::from(name))
 }
 
-/// The usual site with a queue treatment for support.
+/// The default site, with the support queue's treatment modified by `change`.
 fn site_with(change: impl FnOnce(&mut Treatment)) -> Site {
     let mut site = site();
     let spec = site.queues.get_mut(&QueueName::from("support"));
@@ -65,13 +65,13 @@ fn a_caller_hears_place_and_estimated_wait() {
         assert_eq!(content.exit, Some(key('0')));
         (content.position, content.wait_min)
     };
-    // Nobody was handled yet, so nothing is known of waits.
+    // No call has been handled yet, so there is no wait estimate.
     assert_eq!(told(&world, second), (Some(2), None));
     world.agent_answers(first);
     world.advance(170_000);
     world.leaves(first);
     world.advance(10_000);
-    // One call took 180 s, talk and wrap-up together, and one agent is at work.
+    // One call had a handle time of 180 s (talk plus wrap-up), and one agent is signed in.
     assert_eq!(world.offered_to(second).as_deref(), Some("bob"));
     assert_eq!(told(&world, second), (Some(1), Some(3)));
     let third = world.call("anonymous", "4008");
@@ -106,11 +106,11 @@ fn callers_of_queues_that_share_agents_count_in_the_estimate() {
     four(&mut world);
     let expected = |world: &World, call: CallId| world.row(call).visit.and_then(|v| v.expected_ms);
     let first = world.call("anonymous", "4008");
-    // In support: 100 s for each call, shared among three at work.
+    // Support: 100 s per call, divided among three agents.
     assert_eq!(expected(&world, first), Some(33_333));
     let other = world.call("1006", "4009");
-    // In sales: 90 s, shared among three. Two of the four agents of support serve sales too, so the
-    // caller ahead counts with half of 100 s.
+    // Sales: 90 s, divided among three agents. Two of the four support agents also serve sales, so the support caller
+    // ahead adds half of 100 s.
     assert_eq!(expected(&world, other), Some((90_000 + 50_000) / 3));
     let restarted = crate::rows::Copy::restored(&world.copy.rows);
     let told = |state: &strowger_state::State| {
@@ -240,7 +240,7 @@ fn a_caller_may_leave_the_queue_for_an_extension() {
     assert_eq!((figure.overflowed, figure.answered), (1, 0));
     assert_eq!(figure.talk_ms, 0, "that talk is not the queue's");
 
-    // Nobody registered there: the call ends, and says why it left the queue.
+    // If the target is unregistered, the call ends and its CDR records the overflow.
     let nobody = world.call("anonymous", "4008");
     world.run();
     world.register("1008", "desk", 0);

@@ -1,4 +1,4 @@
-//! Phones that stop answering: their agents have no phone until they answer again.
+//! Phone qualification: an agent is `NoPhone` while the phone fails its probes.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::call::Cause;
@@ -10,7 +10,7 @@ use strowger_model::pbx::phone::PhoneName;
 use crate::harness::{Phone, World, agent_key, refusal, site, tenant};
 use crate::rows::Copy;
 
-/// Agents at work at phones that are checked.
+/// Signs in `agents` with phone qualification enabled.
 fn checked(agents: &[&str]) -> World {
     let mut site = site();
     for spec in site.extensions.values_mut() {

@@ -29,7 +29,7 @@ const NO_ROUTE: Cause = Cause { status: 404, q850: 3 };
 const MODES: [DiallingMode; 4] =
     [DiallingMode::Preview, DiallingMode::Progressive, DiallingMode::Predictive, DiallingMode::Agentless];
 
-/// A campaign with one attempt per lead. If it is agentless, its callees talk to a bot.
+/// A campaign with one attempt per lead. In agentless mode, callees are connected to a bot.
 struct Dialer {
     world: World,
     mode: DiallingMode,
@@ -59,7 +59,7 @@ impl Dialer {
         Self { world, mode, tasks, invites: Vec::new() }
     }
 
-    /// Asks for calls half a second later. Agents answer at once.
+    /// Advances 500 ms and requests new calls. Agents answer immediately.
     fn round(&mut self) {
         let (world, key) = (&mut self.world, (tenant(), "check".into()));
         world.advance(500);
@@ -82,7 +82,7 @@ impl Dialer {
         }
     }
 
-    /// Dials for a while. The carrier responds by trunk and number.
+    /// Dials for `seconds`. `carrier` maps a trunk and number to the call's final cause.
     fn run(&mut self, seconds: u32, carrier: impl Fn(&str, &str) -> Cause) {
         for _ in 0..seconds * 2 {
             self.round();
@@ -108,7 +108,7 @@ impl Dialer {
         self.world.state(|state| state.trunk_outage(&(tenant(), "out".into())).is_some())
     }
 
-    /// The first callee answers, and the bot reports.
+    /// Answers the first ringing call and reports `status` for its bot.
     fn talk(&mut self, status: BotStatus) -> CallId {
         let (call, leg, _) = ringing(&self.world).remove(0);
         self.world.answers(call, leg);

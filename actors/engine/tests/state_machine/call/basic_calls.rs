@@ -1,4 +1,4 @@
-//! Calls between phones: how each path ends, for the caller and in the record.
+//! Basic calls between phones: the caller's final status and the CDR for each outcome.
 
 use strowger_model::call::hangup_prompt::HangupPrompt;
 use strowger_model::call::quality::LegQuality;
@@ -391,7 +391,7 @@ fn legs_that_never_end_do_not_keep_a_call_for_ever() {
     let mut world = two_phones();
     let call = world.call("1001", "1005");
     world.act(Action::Hangup { call });
-    // The owner is dead to the world: nothing runs, only the leader ticks.
+    // The owner is unresponsive: only the leader's tick runs.
     world.now += limits::CLEARING_MS;
     world.propose(Command::Tick);
     assert_eq!(world.cdr(call).disposition, Disposition::Abandoned);

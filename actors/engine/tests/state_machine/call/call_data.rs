@@ -1,4 +1,4 @@
-//! What a flow attaches to a call, and how that routes it.
+//! Call data set by flows, and its effect on routing.
 
 use strowger_model::acd::skill::SkillRule;
 use strowger_model::ids::{AgentId, CallId};

@@ -1,4 +1,4 @@
-//! Calls that a program begins for an extension.
+//! Click-to-dial: calls that an API client originates for an extension.
 
 use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{Cause, Disposition};
@@ -8,7 +8,7 @@ use strowger_model::limits;
 
 use crate::harness::{Phone, World, refusal, tenant};
 
-/// Phones at 1001 to 1004, and 1001 has two.
+/// Registers 1001 to 1004; 1001 has two contacts.
 fn phones() -> World {
     let mut world = World::new();
     for extension in ["1001", "1002", "1003", "1004"] {
@@ -44,7 +44,7 @@ fn begun(world: &mut World, extension: &str, to: &str) -> CallId {
     }
 }
 
-/// The phones that ring, by contact.
+/// The contact URIs of the ringing legs.
 fn rings(world: &World, call: CallId) -> Vec<String> {
     let row = world.row(call);
     let legs = row.legs.iter();
@@ -121,7 +121,7 @@ fn numbers_that_nobody_may_dial_for_others_are_refused() {
         ("1001", "110"),
         ("1001", "*11"),
         ("1001", ""),
-        // No phone is registered there.
+        // The extension is not registered.
         ("1005", "1001"),
     ] {
         let reply = dial(&mut world, extension, to);

@@ -20,7 +20,7 @@ fn world(max_call_ms: u64) -> World {
 fn a_transferred_call_is_warned_and_ends_on_time() {
     let mut world = world(120_000);
     let (call, near, far) = talk(&mut world, "+4930555001", "1005");
-    // `talk` has used 10 s.
+    // Connecting the call took up 10 s.
     world.advance(50_000);
     refer(&mut world, call, far, "1006");
     let third = world.leg_at(call, "sip:1006@desk");

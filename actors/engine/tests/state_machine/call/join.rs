@@ -1,4 +1,4 @@
-//! Attended transfer: a party with two calls connects the two it talks with.
+//! Attended transfer: a party with two calls joins their remote parties.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::call::join::OtherLeg;
@@ -12,7 +12,7 @@ use strowger_model::pbx::registration::{ContactRequest, Register};
 use crate::harness::{World, ended, flow, held, site, tenant};
 use crate::pbx::transfer::{hangs_up, hears, phones, refer, talk, told, transfers};
 
-/// A call through another service address, which another node may hold.
+/// Connects a call via service address `at`, which another node may hold.
 fn talk_at(world: &mut World, at: u8, from: &str, to: &str) -> (CallId, LegId, LegId) {
     let Reply::Call { call, leg } = world.invite_at(at, from, to) else {
         panic!("{from} to {to} was not admitted");
@@ -24,7 +24,7 @@ fn talk_at(world: &mut World, at: u8, from: &str, to: &str) -> (CallId, LegId, L
     (call, leg, far)
 }
 
-/// The far end of a leg asks to be replaced by the party in its other call.
+/// Sends a REFER with Replaces on `leg`, naming the transferor's leg in the `other` call.
 pub fn connect(world: &mut World, (call, leg): (CallId, LegId), other: (CallId, LegId)) {
     let referred = Observation::Referred {
         leg,
@@ -36,7 +36,6 @@ pub fn connect(world: &mut World, (call, leg): (CallId, LegId), other: (CallId, 
     world.run();
 }
 
-/// Two legs of a call hear each other.
 fn hear_each_other(world: &World, call: CallId, one: LegId, other: LegId) {
     assert_eq!(world.word(call), "bridged");
     assert_eq!(hears(world, call, one), Audio::Bridge(other));
@@ -45,7 +44,7 @@ fn hear_each_other(world: &World, call: CallId, one: LegId, other: LegId) {
 
 #[test]
 fn two_talks_become_one() {
-    // The consult call is at the same node, and at another one.
+    // The consultation call is on the same node, then on another.
     for at in [1, 2] {
         let mut world = phones();
         let (call, caller, called) = talk(&mut world, "1001", "1002");
@@ -74,7 +73,7 @@ fn two_talks_become_one() {
 
 #[test]
 fn whoever_called_in_both_talks_the_parties_are_connected() {
-    // The party that connects was called in the first talk, in the second, in both or in none.
+    // The transferor is the callee in the first call, the second, both or neither.
     for (first, second) in [
         (("1001", "1002"), ("1002", "1003")),
         (("1002", "1001"), ("1003", "1002")),
@@ -94,7 +93,7 @@ fn whoever_called_in_both_talks_the_parties_are_connected() {
             let [one, two] = calls;
             let (here, there) = if asks_in_first { (one, two) } else { (two, one) };
             connect(&mut world, (here.0, here.1), (there.0, there.1));
-            // The phone may be told in the call that ends.
+            // The final NOTIFY may go out on the call that ends.
             assert_eq!(told(&world, here.0, here.1), Some(200), "{first:?} {second:?}");
             world.advance(limits::TRANSFER_LEFT_MS);
             let live: Vec<CallId> = world.state(|state| state.calls.keys().copied().collect());
@@ -143,13 +142,13 @@ fn agent_asks_a_colleague_and_is_free_after_the_transfer() {
     }
 }
 
-/// 1002 talks with 1001, calls this number at a service address, and connects the two while it rings.
+/// A semi-attended transfer: 1002, connected to 1001, calls a target and completes the transfer while it rings.
 struct Early {
     call: CallId,
     caller: LegId,
     called: LegId,
     consult: CallId,
-    /// The leg that rang in the second call.
+    /// The target's ringing leg in the consultation call.
     rung: LegId,
 }
 
@@ -228,7 +227,7 @@ fn colleague_who_rang_on_is_rung_anew_after_node_death() {
     hear_each_other(&world, call, caller, third);
 }
 
-/// The numbers that lists show instead of the caller and of the dialled one; empty if these are still there.
+/// The numbers that call lists show in place of the original caller and callee; empty if unchanged.
 fn ends_now(world: &World, call: CallId) -> [String; 2] {
     let ends = world.state(|state| state.changed_endpoints(&state.calls[&call]));
     [ends.from, ends.to].map(|end| end.map(|end| end.number).unwrap_or_default())
@@ -284,7 +283,7 @@ fn calls_go_on_as_they_were_when_they_cannot_be_joined() {
     let (consult, asks, asked) = talk(&mut world, "1002", "1006");
     let nobody = (CallId(1), LegId(2));
     for (joins, status) in [
-        // A talk of others, a call that does not exist, a leg that does not, the call itself.
+        // An unrelated call, an unknown call, an unknown leg, and the call itself.
         ((other, one), 603),
         (nobody, 481),
         ((consult, LegId(2)), 481),
@@ -302,7 +301,7 @@ fn calls_go_on_as_they_were_when_they_cannot_be_joined() {
     hear_each_other(&world, call, caller, called);
 }
 
-/// A phone of this extension registers from this host, whatever its Contact says.
+/// Registers `extension` from source address `host`, independently of its Contact.
 fn registers_from(world: &mut World, extension: &str, host: u8) {
     let contact = ContactRequest {
         contact: format!("sip:{extension}@desk"),
@@ -323,7 +322,7 @@ fn registers_from(world: &mut World, extension: &str, host: u8) {
 
 #[test]
 fn two_lines_are_of_one_phone_only_if_both_registered_there() {
-    // The Contacts have one host in both cases.
+    // The Contact host is the same in both cases.
     for (host, status) in [(66, 200), (67, 603)] {
         let mut world = World::new();
         registers_from(&mut world, "1002", 66);
@@ -337,7 +336,7 @@ fn two_lines_are_of_one_phone_only_if_both_registered_there() {
 
 #[test]
 fn party_is_not_lost_when_the_second_call_cannot_take_it() {
-    // The phone that asks was called, or has called itself.
+    // The transferor is first the callee, then the caller.
     for (from, to) in [("1001", "1002"), ("1002", "1001")] {
         let mut world = phones();
         let (call, caller, called) = talk(&mut world, from, to);
@@ -380,7 +379,7 @@ fn agent_talks_on_when_the_caller_comes_back() {
 fn phone_is_rung_again_although_it_talks_in_the_other_call() {
     let mut world = phones();
     world.register("1008", "desk", 3_600);
-    // Callers who have proved nothing are not connected with each other.
+    // Two unauthenticated callers cannot be joined.
     let (call, _, called) = talk(&mut world, "anonymous", "4010");
     let (other, _, own) = talk(&mut world, "anonymous", "4010");
     connect(&mut world, (call, called), (other, own));
@@ -397,9 +396,9 @@ fn phone_is_rung_again_although_it_talks_in_the_other_call() {
 
 #[test]
 fn joined_call_outlives_its_node_at_every_moment() {
-    // Before the parties are connected, right after that, and after the phone has left.
+    // Fail before the transfer, right after it, and after the transferor is cleared.
     for moment in 0..3 {
-        // Node 1 has the call, node 2 the other one.
+        // Node 1 owns the call, node 2 the consultation call.
         for dies in [1, 2] {
             let mut world = phones();
             let (call, caller, called) = talk(&mut world, "1001", "1002");
@@ -437,7 +436,7 @@ fn old_owner_still_reports_a_party_that_hung_up() {
     let joins = Some(OtherLeg { call: consult, leg: asks });
     let referred = Observation::Referred { leg: called, request: 7, to: String::new(), joins };
     world.observe(call, vec![referred]);
-    // The node of the other call has not seen that yet, and the colleague hangs up there.
+    // The target hangs up before the consultation call's owner has seen the transfer.
     let reply = world.observe_under(consult, epoch, vec![ended(asked, Cause::NORMAL)]);
     assert_eq!(reply, Reply::Done);
     world.run();

@@ -1,4 +1,4 @@
-//! The parts of a call in its record: who rang, waited, talked or held, and who ended it.
+//! CDR segments: who rang, waited, talked or held, and who ended each segment.
 
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::segment::Segment;
@@ -16,7 +16,7 @@ fn name(role: &LegRole) -> String {
     }
 }
 
-/// The segments as lines: kind, party, other party or queue, seconds from and to, who ended it.
+/// One line per segment: kind, party, peer or queue, start and end in seconds, and who ended it.
 fn story(cdr: &CdrRow) -> Vec<String> {
     let seconds = |at: strowger_model::time::TimeMs| at.since(cdr.started_at) / 1_000;
     let line = |one: &Segment| {

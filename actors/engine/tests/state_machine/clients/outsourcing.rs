@@ -1,5 +1,4 @@
-//! Client companies on calls and records, callers whom an answer did not help, and duties that one node
-//! carries out for all.
+//! Client attribution of calls and CDRs, first-call resolution, and cluster-wide singleton jobs.
 
 use strowger_model::call::LegRole;
 use strowger_model::command::{Command, Rejection, Reply};
@@ -11,7 +10,7 @@ use strowger_model::statistics::tally::{Fact, Subject};
 
 use crate::harness::{World, refusal, site, tenant};
 
-/// Bob serves a caller.
+/// A queue call that is answered and completed.
 fn serves(world: &mut World, from: &str) -> CallId {
     let call = world.call(from, "4008");
     world.agent_answers(call);
@@ -35,7 +34,7 @@ fn an_answer_that_did_not_help_is_counted_once() {
         assert_eq!(noted.is_some_and(|one| one.has_subject(&bob)), again > 0);
     }
     assert_eq!(world.figure("support").resolved_share(), Some(500));
-    // Giving up twice is not two more answers that did not help.
+    // Two abandoned calls count only once against the last answered call.
     for again in [3, 3] {
         let call = world.call("1005", "4008");
         world.leaves(call);
@@ -47,7 +46,7 @@ fn an_answer_that_did_not_help_is_counted_once() {
     assert_eq!(world.figure("support").called_again, 3, "that was long ago");
 }
 
-/// The queue support and its number belong to a client company.
+/// The support queue and its number belong to a client.
 fn outsourced() -> Site {
     let mut site = site();
     let acme = ClientSpec {

@@ -35,7 +35,7 @@ fn two_clients(change_acme: impl FnOnce(&mut ClientSpec)) -> Site {
     site
 }
 
-/// Bob serves acme, and Dan zeta.
+/// Bob works for acme and Dan for zeta.
 fn staffed(site: &Site) -> World {
     let mut world = World::with_site(site.clone());
     for (extension, agent) in [("1002", "bob"), ("1004", "dan")] {
@@ -160,7 +160,7 @@ fn a_full_storage_quota_stops_only_the_clients_recording() {
 fn client_retention_spares_other_clients_and_legal_holds() {
     let mut world = staffed(&two_clients(|acme| (acme.records_days, acme.recordings_days) = (Some(1), Some(1))));
     world.check_every = 0;
-    // More than a page of CDRs that stay.
+    // More than one page of CDRs that must be retained.
     for _ in 0..RECORDS_PRUNED_PER_TICK {
         world.invite_at(1, "1001", "1003");
     }

@@ -1,4 +1,4 @@
-//! The monthly statement of a client company, made from what calls leave in their records.
+//! Monthly client statements, computed from CDRs.
 
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::command::{Action, Command, Reply};
@@ -20,8 +20,8 @@ fn acme() -> ClientName {
     ClientName::from("acme")
 }
 
-/// Acme has the queue support. It pays for calls, minutes, orders and the month; a minute of an agent costs
-/// the house 0.40, and one outside 0.03.
+/// Acme owns the support queue and pays per call, minute, order and month. An agent minute costs the operator 0.40, and
+/// a trunk minute 0.03.
 pub fn outsourced(mut site: Site) -> Site {
     let price = |per, amount| PriceSpec { per, amount };
     let spec = ClientSpec {
@@ -115,12 +115,12 @@ fn a_month_is_charged_by_the_prices_of_each_call() {
         [
             ("call", 800_000, 1),
             ("call", 900_000, 1),
-            // Each talk has a second one that has begun.
+            // Each 61 s call rounds up to two minutes.
             ("minute", 100_000, 4),
             ("outcome", 5_000_000, 2),
-            // The last price of a month holds for the whole of it.
+            // The month's last price applies to the whole month.
             ("month", 60_000_000, 1),
-            // 142 s of one agent.
+            // 142 s of agent time.
             ("agent_minute", 400_000, 3),
         ]
     );
@@ -161,12 +161,12 @@ fn each_call_is_counted_once_whatever_its_queues() {
         (&[], &[]),
         (&[fact(0, Fact::Closed)], &["closed"]),
         (&[fact(0, Fact::Entered), fact(20, answered(20_000))], &["offered", "answered", "answered_in_target"]),
-        // The waits of both queues count together.
+        // The waits in both queues are summed.
         (
             &[fact(0, Fact::Entered), fact(15, Fact::Overflowed), fact(15, Fact::Entered), fact(21, answered(6_000))],
             &late,
         ),
-        // The caller was passed on to a queue, and gave up there: an agent had answered.
+        // Abandoned after a transfer to a queue: still counts as answered.
         (
             &[fact(0, Fact::Entered), fact(21, answered(21_000)), fact(60, Fact::Entered), fact(62, gave_up(true))],
             &late,

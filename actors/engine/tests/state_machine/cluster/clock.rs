@@ -1,4 +1,4 @@
-//! Steps of the date leave timers and durations right, and delete nothing early.
+//! Clock steps preserve timers and durations, and never expire data early.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::cluster::clock::ClockRow;
@@ -46,14 +46,14 @@ fn with_cdr() -> World {
     world
 }
 
-/// Lets running time pass, and counts the CDRs that remain.
+/// Advances the running clock by `ms` and counts the remaining CDRs.
 fn cdrs_after(world: &mut World, ms: u64) -> usize {
     world.now += ms;
     world.advance(120_000);
     world.cdrs().len()
 }
 
-/// The seconds until an offer is missed, the wait and talk time of an answered call, and the seconds of its wrap-up.
+/// Returns the offer timeout (s), the wait and talk time of an answered call (ms), and its wrap-up time (s).
 fn timings(mut disturb: impl FnMut(&mut World)) -> [u64; 4] {
     let lasts = |world: &mut World, state: AgentState| {
         let is_over = |_: &u64| {

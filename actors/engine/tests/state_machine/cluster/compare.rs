@@ -1,4 +1,4 @@
-//! Nodes compare hashes of their state. A node that differs from most others fences itself off.
+//! State hash comparison: a node that diverges from the majority fences itself.
 
 use strowger_model::command::{Action, Command, Rejection, Reply};
 use strowger_model::encoding::{decode_row, encode_row};
@@ -28,7 +28,7 @@ fn marked(world: &World) -> Vec<u64> {
 
 #[test]
 fn the_hash_of_most_nodes_is_right() {
-    // Nodes with the hashes they report, in this order; nodes that are marked; undecided.
+    // (node, hash) reports in order; nodes marked as diverged; whether the result is undecided.
     type Row = (&'static [(u64, [u8; 16])], &'static [u64], bool);
     let table: [Row; 7] = [
         (&[(1, RIGHT), (2, RIGHT), (3, RIGHT)], &[], false),
@@ -38,7 +38,7 @@ fn the_hash_of_most_nodes_is_right() {
         (&[(1, RIGHT), (2, WRONG)], &[], false),
         (&[(1, RIGHT), (2, WRONG), (3, WRONG)], &[1], false),
         (&[(1, RIGHT), (2, WRONG), (3, THIRD)], &[], true),
-        // A second report of the same node does not count.
+        // A node's second report is ignored.
         (&[(1, RIGHT), (1, WRONG), (2, WRONG)], &[], false),
     ];
     for (told, expected, undecided) in table {
@@ -73,7 +73,7 @@ fn a_marked_node_comes_up_no_more_until_it_was_removed() {
         rows.filter(|row| row.holder == Some(NodeId(2))).count()
     });
     assert_eq!(held, 0);
-    // The two that are left are two of two, and still compare.
+    // The two remaining nodes still compare hashes.
     world.propose(Command::Compare);
     tell(&mut world, 1, RIGHT);
     tell(&mut world, 3, RIGHT);
@@ -97,7 +97,7 @@ fn late_hashes_and_those_of_older_incarnations_are_refused() {
     assert_eq!(world.propose(ask(index, 1)), Reply::Done);
 }
 
-/// These rows, with one caller too many counted in a queue.
+/// A copy of `rows` with the queue's `entered` counter off by one.
 fn tampered(rows: &MemRows) -> MemRows {
     let key = stats_key(&tenant(), &Subject::Queue(queue_key("support").1));
     let value = rows.get(Table::Figure, &key).expect("the queue has figures");

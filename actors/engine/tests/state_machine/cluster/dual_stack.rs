@@ -1,5 +1,5 @@
-//! Service addresses of both families: an IPv6 address goes where its IPv4 address goes, so that
-//! a call can have one party at each.
+//! Dual-stack service addresses: an IPv6 address moves with its IPv4 address, so that a call can have one party on
+//! each.
 
 use std::net::IpAddr;
 
@@ -21,7 +21,7 @@ fn dual() -> World {
     World::with_site(site)
 }
 
-/// Each address of a pair that is not held by the same node.
+/// The pairs whose two addresses have different holders.
 fn apart(world: &World) -> Vec<u8> {
     let is_apart = |n: &u8| world.state(|state| state.holder(address(*n)) != state.holder(companion(*n)));
     (1..=6).filter(is_apart).collect()
@@ -75,7 +75,7 @@ fn a_call_belongs_to_the_ipv4_address_of_a_pair() {
         panic!("not admitted");
     };
     world.run();
-    // Its IPv6 address leaves the site, but a party may be there.
+    // The IPv6 address is removed from the site, but a party may still be using it.
     world.apply_site(site(), 1);
     let is_known = |world: &World| world.state(|state| state.addresses.contains_key(&companion(at)));
     assert!(is_known(&world));

@@ -1,4 +1,4 @@
-//! Reports of a call's former owner after the call has moved to another node.
+//! Epoch fencing: reports from a call's former owner after failover.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::call::stage::{Bridged, Stage};
@@ -9,7 +9,7 @@ use strowger_state::State;
 
 use crate::harness::{World, answered, ended, held, refusal};
 
-/// A call that has moved from node 2 to another node, with the epoch it had before.
+/// A call that has failed over from node 2, and its previous epoch.
 fn moved(bridged: bool) -> (World, CallId, u32) {
     let mut world = World::at_work(&["amy"]);
     let at = world.state(|state| {
@@ -46,7 +46,7 @@ fn timers_of_a_former_owner_end_nothing() {
     }
     assert!(matches!(world.row(call).stage, Stage::Bridged { .. }));
     assert_eq!(world.agent("amy"), AgentState::Talking);
-    // The same report counts when the present owner sends it.
+    // The same report is accepted from the current owner.
     world.observe(call, vec![ended(legs[0], Cause::SILENCE)]);
     assert_eq!(world.row(call).stage, Stage::Clearing);
 }
@@ -87,7 +87,7 @@ fn the_end_of_a_leg_counts_whichever_owner_saw_it() {
 #[test]
 fn the_answer_of_a_phone_given_up_leads_nowhere() {
     let (mut world, call, before) = moved(false);
-    // The phone that rang when the node died is no leg of the call any more.
+    // The leg that was ringing when the node failed has been replaced.
     let rang = world.row(call).legs[1].clone();
     assert_eq!(rang.seen, ObservedLegState::Ended);
     let now = world.far_leg(call);
@@ -98,7 +98,7 @@ fn the_answer_of_a_phone_given_up_leads_nowhere() {
     assert_eq!(world.row(call).stage, Stage::Bridged(Bridged { far: now }));
 }
 
-/// The caller's leg has ended, but its owner, this one or the former one, can report it only now.
+/// Reports the caller's hangup `age_ms` late, from the current or the former owner.
 fn seen_late(world: &mut World, call: CallId, epoch: u32, age_ms: u64) -> Reply {
     let observation = ended(world.caller_leg(call), Cause::NORMAL);
     world.propose(Command::CallObservedLate {

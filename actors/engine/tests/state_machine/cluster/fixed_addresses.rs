@@ -1,4 +1,4 @@
-//! Service addresses that only some machines can have: calls leave them when their node dies.
+//! Service addresses tied to specific machines: when a node fails, its calls move to other addresses.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -16,7 +16,7 @@ use crate::cluster::nodes::{address_of, busy, epochs, held};
 use crate::harness::{World, address, refusal, site, tenant};
 use crate::rows::Copy;
 
-/// Applies the site with `takeover = "reinvite"`: calls leave their addresses.
+/// Applies the site with `takeover = "reinvite"`, so that calls change address on failover.
 fn calls_leave_addresses(world: &mut World) {
     let mut site = site();
     site.takeover = FailoverMode::Reinvite;
@@ -25,7 +25,7 @@ fn calls_leave_addresses(world: &mut World) {
     world.apply_site(site, base);
 }
 
-/// Each address belongs to one machine only, that of its present holder.
+/// Bars each address on every node except its current holder.
 fn each_its_own(world: &mut World) {
     for (address, (holder, _)) in epochs(world) {
         let holder = holder.expect("held");
@@ -120,12 +120,12 @@ fn with_fixed_addresses_calls_move_to_those_of_the_survivors() {
     let is_held = world.row(calls[0]).leg(far).map(|leg| leg.held);
     assert_eq!(is_held, Some(false), "its old owner has nothing to say any more");
 
-    // The node comes back: its address is its own again, and the calls stay where they are.
+    // The node rejoins and regains its address; the calls stay where they are.
     let owner = world.row(calls[0]).owner;
     world.node_up(2, 2);
     assert_eq!(world.state(|state| state.holder(home)), Some(NodeId(2)));
     assert_eq!(world.row(calls[0]).owner, owner);
-    // After another death the call may go back there, with a higher epoch than ever before.
+    // Another failover may move the call back, at a higher epoch than any before.
     let epoch = world.row(calls[0]).epoch;
     world.node_down(owner.0, 1);
     assert_ne!(world.row(calls[0]).owner, owner);
@@ -217,7 +217,7 @@ fn an_address_goes_round_until_a_machine_has_it() {
     assert_eq!(world.state(State::check_invariants), Vec::<String>::new());
     let restarted = Copy::restored(&world.copy.rows);
     assert_eq!(restarted.words(), world.copy.words());
-    // A node that starts again may have got the address meanwhile.
+    // A restarted node may have been given the address in the meantime.
     world.node_down(second.0, 1);
     world.node_up(second.0, 2);
     assert_eq!(next(&world), Some(second));
@@ -228,7 +228,7 @@ fn an_address_goes_round_until_a_machine_has_it() {
         why: AddressBarReason::NotHere,
     });
     assert_eq!(stale, Reply::Refused(Rejection::Stale));
-    // Where addresses move, every node can have them.
+    // With floating addresses, any node can hold them.
     world.bar(at, &[second.0]);
     assert_eq!(next(&world), None);
     let base = world.state(|state| state.sites[&tenant()].version);

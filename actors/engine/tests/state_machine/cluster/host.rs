@@ -1,4 +1,4 @@
-//! Reports of nodes about their machines: addresses they cannot have, their networks, their disks.
+//! Host reports from nodes: barred addresses, networks and disk status.
 
 use std::net::IpAddr;
 
@@ -17,7 +17,7 @@ fn ip(text: &str) -> IpAddr {
     text.parse().expect("an address")
 }
 
-/// A node reports why it cannot have an address, or that it can.
+/// Bars `address` on `node` for `reason`, or unbars it if `None`.
 fn says(world: &mut World, node: u64, address: IpAddr, why: Option<AddressBarReason>) -> Reply {
     let node = NodeId(node);
     let incarnation = world.state(|state| state.nodes[&node].incarnation);
@@ -134,12 +134,12 @@ fn a_site_may_not_name_harmful_or_impossible_addresses() {
             assert!(why.contains(what), "{why}");
         }
     }
-    // Where addresses do not move they are the nodes' own.
+    // In re-INVITE mode, the nodes' own addresses are valid service addresses.
     assert_eq!(refused(&mut world, FailoverMode::Reinvite, "192.0.2.4"), None);
     let fine = site_at(FailoverMode::Address, &["192.0.2.50"]);
     assert_eq!(world.apply_site(fine, 2), Reply::Site { version: 3 });
 
-    // Nor may a node come up at a service address, new or moved.
+    // A node, new or re-addressed, cannot come up on a service address either.
     for node in [4, 5] {
         let up = Command::NodeUp {
             node: NodeId(node),

@@ -17,7 +17,7 @@ use crate::pbx::consult::dials;
 use crate::pbx::forwarding;
 use crate::pbx::transfer::{hangs_up, hears, phones, talk};
 
-/// A recorded queue call with Amy: the call, the caller's leg and hers.
+/// A recorded queue call answered by Amy. Returns the call, the caller's leg and hers.
 fn queue_call() -> (World, CallId, LegId, LegId) {
     let mut site = site();
     site.takeover = FailoverMode::Reinvite;

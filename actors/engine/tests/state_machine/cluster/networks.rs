@@ -22,7 +22,7 @@ fn with_carrier(hosts: &[u8]) -> Site {
     site
 }
 
-/// A cluster at this level whose nodes have these interface addresses; `N` is the node's number.
+/// A cluster at feature `level` with these interface addresses; `N` expands to the node number.
 fn cluster(level: u32, interfaces: [&str; 3], site: Site) -> World {
     let mut world = World::empty();
     for (node, own) in (1u64..).zip(interfaces) {
@@ -49,7 +49,7 @@ fn busy_nodes(world: &World) -> usize {
     (1..=3).map(|n| holder(world, address(n))).collect::<BTreeSet<_>>().len()
 }
 
-/// The carrier address of new calls at each phone address.
+/// For each phone address, the carrier address that new calls use.
 fn facing(world: &World) -> [Option<IpAddr>; 3] {
     [1, 2, 3].map(|n| world.state(|state| state.address_on_network(address(n), carrier(1), carrier(99))))
 }

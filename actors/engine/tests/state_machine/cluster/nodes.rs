@@ -33,7 +33,7 @@ pub fn epochs(world: &World) -> BTreeMap<IpAddr, (Option<NodeId>, u32)> {
     })
 }
 
-/// An address of each node.
+/// The host number of an address that `node` holds.
 pub fn address_of(world: &World, node: u64) -> u8 {
     let found = (1..=6).find(|n| world.state(|state| state.holder(address(*n))) == Some(NodeId(node)));
     found.expect("each node holds addresses")
@@ -120,7 +120,7 @@ fn a_node_foresees_exactly_the_talks_that_a_death_gives_it() {
     }
 }
 
-/// Three calls of a node, of which amy talks with the first, and one of another node.
+/// Three calls on node 2, the first answered by amy, and one call on node 3.
 pub fn busy() -> (World, Vec<CallId>, CallId) {
     let mut world = World::at_work(&["amy", "bob", "cat"]);
     let dying = address_of(&world, 2);
@@ -546,7 +546,7 @@ fn a_state_from_a_backup_ends_every_call_and_has_no_node() {
     let restored = Copy::restored(&world.copy.rows);
     assert_eq!(restored.words(), world.copy.words());
 
-    // A node of the new cluster begins with its first incarnation.
+    // Nodes of the restored cluster start again at incarnation 1.
     assert_eq!(world.node_up(2, 1), Reply::Done);
     assert_eq!(held(&world), BTreeMap::from([(2, 6)]));
     let again = world.call("anonymous", "4008");

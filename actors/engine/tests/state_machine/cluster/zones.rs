@@ -45,7 +45,7 @@ fn zoned() -> World {
     world
 }
 
-/// All six addresses prefer `zone`, and are there.
+/// All six addresses prefer `zone` and have settled there.
 fn preferring(zone: &str) -> World {
     let mut world = zoned();
     edit_site(&mut world, |site| site.preferred_zones = (1..=6).map(|n| (address(n), zone.to_owned())).collect());
@@ -53,7 +53,7 @@ fn preferring(zone: &str) -> World {
     world
 }
 
-/// The south has just returned from an outage.
+/// The south zone has just recovered from an outage.
 fn in_hold_down() -> World {
     let mut world = preferring("south");
     world.node_down(3, 1);

@@ -50,7 +50,7 @@ fn staffed(agents: &[&str]) -> World {
     world
 }
 
-/// Amy at work, before the upgrade.
+/// A cluster at feature level 2 with Amy signed in.
 fn at_level_2() -> World {
     let mut world = World::empty();
     for node in 1..=3 {
@@ -111,7 +111,7 @@ fn row(world: &World, id: InteractionId) -> ConversationRow {
     read::conversation(&world.copy.rows, id).expect("stored")
 }
 
-/// The state, with the agent or the reason for it.
+/// The conversation's state, followed by its assignee, wait reason or close reason.
 fn status(world: &World, id: InteractionId) -> String {
     let row = row(world, id);
     let delay = world.state(|state| state.conversation_wait_reason(&row));

@@ -26,7 +26,7 @@ fn change(world: &mut World, change: ConversationChange) -> Reply {
     world.propose(Command::Conversation { tenant: tenant(), change: Box::new(change) })
 }
 
-/// Stores parts, and returns the texts that are pending then.
+/// Stores `parts` and returns the texts still pending.
 fn store(world: &mut World, parts: &[(u8, &str)]) -> Vec<Vec<u8>> {
     for &(number, text) in parts {
         let envelope = SmsEnvelope { to: None, account: ACCOUNT.into(), from: NUMBER.into(), reference: 1, total: 2 };

@@ -19,7 +19,7 @@ use crate::rows::Copy;
 const HOUR: u64 = 3_600_000;
 const FULL: Result<(), AppointmentError> = Err(AppointmentError::SlotFull);
 
-/// A station with one place an hour, and three repairs.
+/// A station with one slot per hour, and three repair cases.
 fn workshop() -> (World, [CaseId; 3]) {
     let mut site = site();
     let station = StationSpec {

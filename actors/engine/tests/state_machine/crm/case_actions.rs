@@ -1,4 +1,4 @@
-//! Case actions run once, fail visibly, and stay quiet in imports and restores.
+//! Case actions run once, surface their failures, and are suppressed on import and restore.
 
 use strowger_model::command::{Command, CrmChange, Rejection, Reply};
 use strowger_model::conversation::{

@@ -1,5 +1,4 @@
-//! Calls that were promised: for cases, and at the end of a talk. Each is a task, and what became of the call is noted
-//! where it was promised.
+//! Callbacks scheduled on a case or at wrap-up. Each is a task, and its result is recorded where it was scheduled.
 
 use strowger_model::command::{CrmChange, Reply, TaskChange, WrapUpSubmission};
 use strowger_model::crm::case::{CaseChange, CaseEdit, CaseSpec, CaseState, NewCase};
@@ -17,7 +16,7 @@ use crate::outbound::tasks::{add, check_counts, choose, talked, task, wish, worl
 
 const HOUR: u64 = 3_600_000;
 
-/// Lee is a customer, and complaints are called back by the campaign `check`.
+/// Lee is a customer, and complaint callbacks use the `check` campaign.
 fn world() -> World {
     let mut world = world_with(|site, _| {
         let spec = CaseSpec { campaign: Some("check".into()), ..CaseSpec::default() };
@@ -27,14 +26,14 @@ fn world() -> World {
     world
 }
 
-/// Amy has taken a complaint, and promised to call back at this time.
+/// Opens a complaint as Amy, with a callback scheduled for `at`.
 fn promised(world: &mut World, at: TimeMs) -> CaseId {
     let new = for_lee("complaint");
     let call_back = Some(at);
     open(world, NewCase { call_back, ..new })
 }
 
-/// The tasks of a case, the newest first.
+/// The case's tasks, newest first.
 fn tasks_of(world: &World, case: CaseId) -> Vec<Task> {
     let list = keys::by_case(&tenant(), case);
     tasks_by_index(&world.copy.rows, &tenant(), (&list, None), 9)
@@ -109,8 +108,8 @@ fn the_next_call_is_written_with_the_end_of_the_talk() {
 
 #[test]
 fn time_promised_at_the_end_of_a_talk_counts() {
-    // By the second outcome alone, the customer would be called again in two days. At last, the agent has agreed on
-    // another call beside the one for the case.
+    // On its own, the `later` outcome would reschedule in two days. In the last case the agent also schedules a second
+    // call besides the case's callback.
     for (outcome, other) in [("order", None), ("later", None), ("later", Some(2 * HOUR))] {
         let mut world = world();
         let first = TimeMs(world.now + HOUR);

@@ -1,5 +1,4 @@
-//! Cases: written with the end of a talk, told when their dates come, passed on when owners leave, and opened by
-//! outcomes.
+//! Cases: creation at wrap-up and by outcome, due-date events, and reassignment when an owner is removed.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::call::Cause;
@@ -24,12 +23,12 @@ use crate::harness::{World, agent_key, queue_key, refusal, site, tenant};
 use crate::rows::Copy;
 
 const HOUR: u64 = 3_600_000;
-/// The number of nobody known.
+/// A number that belongs to no customer.
 const UNKNOWN: &str = "+8613800138000";
 
 const CASES: [Table; 4] = [Table::Case, Table::CaseIndex, Table::CaseSum, Table::History];
 
-/// Outcomes, of which one opens a complaint. The queue support forces one.
+/// A site whose queues require an outcome; the `complaint` outcome opens a case.
 pub fn house() -> Site {
     let mut site = site();
     site.workplace.outcomes = ["order", "complaint"].map(str::to_owned).to_vec();
@@ -41,7 +40,7 @@ pub fn house() -> Site {
     site
 }
 
-/// Amy is at work, and Lee a customer.
+/// Amy is signed in, and Lee is a customer.
 pub fn world(site: Site) -> World {
     let mut world = World::with_site(site);
     world.register("1001", "desk", 3_600);
@@ -50,7 +49,7 @@ pub fn world(site: Site) -> World {
     world
 }
 
-/// Amy has talked with Lee for a minute.
+/// Completes a one-minute call between Lee and Amy.
 pub fn talked(world: &mut World) -> CallId {
     let call = world.call(LEE, "4008");
     world.agent_answers(call);
@@ -93,7 +92,7 @@ pub fn cases_in(world: &World, list: CaseList) -> Vec<Case> {
     find_cases(&world.copy.rows, &tenant(), &search, |_| true).cases
 }
 
-/// Open and overdue cases of a kind.
+/// The open and overdue counts for a case kind.
 fn sum(world: &World, kind: &str) -> (u64, u64) {
     let key = (tenant(), kind.into());
     let sum = world.state(|state| state.case_sums.get(&key).cloned());
@@ -153,7 +152,7 @@ fn end_of_a_talk_is_written_whole_or_not_at_all() {
     assert_eq!(case.content.customer, Some("lee".into()));
     assert_eq!(case.content.owner, Some(CaseOwner::Agent("amy".into())));
     assert_eq!(case.calls, [call]);
-    // The outcome opens none beside the one that the agent has written.
+    // The outcome opens no second case besides the agent's.
     assert_eq!(cases_in(&world, CaseList::All).len(), 1);
 }
 
@@ -195,7 +194,7 @@ fn cases_and_answers_sort_the_customer_at_once() {
 #[test]
 fn outcome_dialled_at_a_phone_opens_one_case() {
     let mut world = world(house());
-    // The client company of the customer has left the site since.
+    // The customer's client has since been removed from the site.
     let mut lee = profile("lee", &[LEE]);
     lee.client = Some("gone".into());
     put(&mut world, lee);
@@ -274,7 +273,7 @@ fn record_comes_with_contact_figures_and_forced_outcome() {
             world.ends(call, leg, Cause::NORMAL);
         }
         let figure = world.figure("support");
-        // No entry may leave a record without the rest: the node could die right behind it.
+        // The CDR and its side effects must be in one log entry, since the node could crash right after it.
         let mut copy = Copy::new();
         let mut entries = world.log.iter();
         let recorded = entries.any(|(meta, batch)| {
@@ -303,7 +302,7 @@ fn dates_are_told_once_and_after_a_takeover() {
     assert_eq!(told(&world, "case.reminder"), 0);
     world.advance(1);
     assert_eq!(told(&world, "case.reminder"), 1);
-    // Another node leads from here on.
+    // Simulate a leader failover.
     world.copy = Copy::restored(&world.copy.rows);
     world.advance(4 * HOUR - 1);
     assert_eq!(sum(&world, "complaint"), (1, 0));
@@ -401,7 +400,7 @@ fn edits_of_a_case_are_checked_and_kept_apart() {
     }
     let closed = CaseEdit {
         state: Some(CaseState::Closed),
-        // The customer was called.
+        // Clears the callback.
         call_back: Some(TimeMs(0)),
         ..wish()
     };
@@ -459,7 +458,7 @@ fn customer_who_becomes_known_gets_the_case_of_the_call() {
     assert_eq!(case(&world, id).content.customer, Some("lee".into()));
 }
 
-/// Somebody unknown has complained, and calls again. Returns the case and the new call.
+/// An unknown caller complains, then calls again. Returns the case and the new call.
 fn unknown_calls_again(world: &mut World) -> (CaseId, CallId) {
     let call = world.call(UNKNOWN, "4008");
     let new = NewCase { call: Some(call), ..NewCase::new("complaint".into()) };

@@ -1,5 +1,5 @@
-//! Customers: found by their number before a queue is entered, every ended call on the
-//! timeline in the commit of its record, edits with versions, imports that go on.
+//! Customers: lookup by number before queueing, timeline entries committed with the CDR, versioned edits, and resumable
+//! imports.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -65,7 +65,7 @@ fn field(world: &World, call: CallId, name: &str) -> Option<String> {
     })
 }
 
-/// Every row of these tables, to compare.
+/// Every row of `tables`, for comparison.
 pub fn rows_of(rows: &MemRows, tables: &[Table]) -> Vec<(Table, Vec<u8>, Vec<u8>)> {
     let read = |table: &Table| {
         let table = *table;
@@ -393,7 +393,7 @@ fn a_batch_that_is_too_large_or_miscounted_is_refused() {
     }
 }
 
-/// A periodic copy of a table with the columns id and city.
+/// Runs a periodic sync of a table with `id` and `city` columns.
 fn copied(world: &mut World, city: &str, mark: &str) -> ImportRow {
     let mut copy = batch(0, &[1], true);
     copy.restart = true;
@@ -519,7 +519,7 @@ fn the_outcome_of_a_change_is_an_event() {
     assert_eq!(ask(Some(0), "two"), outcome("two", "refused"));
 }
 
-/// A random event in the life of customers and calls.
+/// A random customer or call operation.
 #[derive(Clone, Debug)]
 enum Step {
     Put { id: u8, numbers: u8, tier: u8 },
@@ -620,7 +620,7 @@ fn take(world: &mut World, step: Step) {
     }
 }
 
-/// The rows of customers, their contacts and their calls must agree after every step.
+/// Checks that customers, their indexes, interactions and CDRs are consistent.
 fn rows_fit(world: &World, removed: &BTreeSet<String>) {
     let rows = &world.copy.rows;
     let customers: Vec<Customer> =

@@ -1,4 +1,4 @@
-//! Erasing a person: nothing is left in any row, sums stay, and a live call ends first.
+//! Data-subject erasure: no row still identifies the person, aggregates are preserved, and live calls end first.
 
 use std::sync::Arc;
 
@@ -33,7 +33,7 @@ use crate::voicemail::mailbox::{house, leaves_message};
 const ANNA: &str = "+8613912345678";
 const ID: &str = "C-anna-7";
 
-/// Amy is at work. Her queue records its calls, has a mailbox, and calls back.
+/// Amy is signed in. Her queue records calls, has a mailbox and offers callbacks.
 fn world() -> World {
     let mut site = house();
     let support = site.queues.get_mut(&QueueName::from("support"));
@@ -54,7 +54,7 @@ fn world() -> World {
     world
 }
 
-/// Anna talks with Amy for a minute.
+/// Completes a one-minute call between Anna and Amy.
 fn talk(world: &mut World) -> CallId {
     let call = world.call(ANNA, "4008");
     world.agent_answers(call);
@@ -90,7 +90,7 @@ pub fn begun(reply: Reply) -> ErasureId {
     }
 }
 
-/// The rows of a table that speak of the person, as a node finds them.
+/// The rows of `table` that mention the subject, as a node's scan finds them.
 fn found(world: &World, id: ErasureId, table: Table) -> Vec<ErasureMatch> {
     let (person, site) = world.state(|state| {
         let person = state.erasures[&id].person.clone();
@@ -108,14 +108,14 @@ fn portion(erasure: ErasureId, found: &[ErasureMatch], is_last: bool) -> CrmChan
     CrmChange::EraseOn(EraseBatch { erasure, found: found.to_vec(), next: found.last().filter(|_| !is_last).cloned() })
 }
 
-/// Removes the card of the person.
+/// Advances the erasure until the customer record is deleted.
 pub fn card_goes(world: &mut World, id: ErasureId) {
     while world.state(|state| !state.erasures[&id].is_card_gone) {
         assert_eq!(crm(world, portion(id, &[], true)), Reply::More);
     }
 }
 
-/// Goes on with an erasure, as a node does, until nothing is left.
+/// Drives an erasure to completion, as a node would.
 pub fn goes_on(world: &mut World, id: ErasureId) {
     card_goes(world, id);
     for table in searched_tables() {
@@ -150,7 +150,7 @@ fn erasure(world: &World, id: ErasureId) -> ErasureRow {
     world.state(|state| state.erasures[&id].clone())
 }
 
-/// Tables with a row in which one of these texts stands.
+/// Each occurrence of one of `needles` in any row, with its table.
 fn naming(world: &World, wanted: &[&[u8]]) -> Vec<(Table, String)> {
     let has = |bytes: &[u8], part: &[u8]| bytes.windows(part.len()).any(|place| place == part);
     let mut found = Vec::new();
@@ -164,7 +164,7 @@ fn naming(world: &World, wanted: &[&[u8]]) -> Vec<(Table, String)> {
     found
 }
 
-/// Fails if one of these texts stands in any row.
+/// Asserts that no row contains any of `needles`.
 pub fn is_unnamed(world: &World, wanted: &[&[u8]]) {
     let found = naming(world, wanted);
     assert!(found.is_empty(), "{found:?}");
@@ -178,7 +178,7 @@ fn no_row_names_somebody_who_was_erased() {
     ben.fields.insert("sister".to_owned(), words);
     ben.name = "Ben, brother of 13912345678".to_owned();
     put(&mut world, ben);
-    // An edit leaves a former version, and an entry in the audit trail.
+    // An edit leaves a history version and an audit entry.
     let mut anna = profile(ID, &[ANNA]);
     anna.name = "Anna Quill-Lee".to_owned();
     let edit = CrmChange::Put { profile: anna, expected: None };
@@ -223,7 +223,7 @@ fn no_row_names_somebody_who_was_erased() {
     let rest: Vec<_> = settings.filter(|(table, _)| *table != Table::Site).collect();
     assert!(rest.is_empty(), "{rest:?}");
 
-    // Calls, times and costs add up as before.
+    // Call counts, durations and costs are unchanged.
     let after = world.cdrs();
     let sums = |row: &CdrRow| (row.call, row.talk_ms, row.disposition, row.legs.len());
     assert_eq!(after.iter().map(sums).collect::<Vec<_>>(), before.iter().map(sums).collect::<Vec<_>>());
@@ -302,7 +302,7 @@ fn answers_in_scripts_go_with_the_person() {
     let id = begun(begins(&mut world, Some(ID), None));
     goes_on(&mut world, id);
     assert!(world.cdr(call).summary.guides.is_empty());
-    // The agent still has the talk on the screen.
+    // The agent's desktop still shows the call and resubmits.
     assert_eq!(world.act(way()), Reply::Done);
     assert!(world.cdr(call).summary.guides.is_empty());
 }

@@ -1,4 +1,4 @@
-//! Export and erasure of a number that several customers have.
+//! Export and erasure of a number shared by several customers.
 
 use std::sync::Arc;
 

@@ -1,5 +1,4 @@
-//! Customers who stay in a company's own system: who is asked about, what an answer changes, and which calls are
-//! still to be written there.
+//! External CRM integration: screen-pop lookups, applying their responses, and the call write-back outbox.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,10 +20,10 @@ use crate::site::site;
 
 const LEE: &str = "+861062345678";
 const WANG: &str = "+8613800138000";
-/// How long a card counts as new.
+/// How long a fetched contact stays fresh.
 const CACHE_MS: u64 = 60_000;
 
-/// An exchange whose customers are in the system `own`. Amy is ready for longer than bob.
+/// A PBX whose customers are in the external CRM `own`. Amy has been idle longer than Bob.
 fn exchange() -> World {
     exchange_with(|_| {})
 }
@@ -42,7 +41,7 @@ fn exchange_with(change: impl FnOnce(&mut Site)) -> World {
         queue.sticky_ms = 20_000;
     }
     change(&mut site);
-    // The reference knows nothing of calls that are held back.
+    // The reference model does not cover calls held back for a lookup.
     let mut world = World::with_site_unchecked(site);
     for (extension, agent) in [("1001", "amy"), ("1002", "bob")] {
         world.register(extension, "desk", 3_600);
@@ -52,7 +51,7 @@ fn exchange_with(change: impl FnOnce(&mut Site)) -> World {
     world
 }
 
-/// Lee, a good customer whom bob looks after.
+/// Lee, a VIP customer whose account owner is Bob.
 fn lee() -> ExternalContact {
     ExternalContact {
         profile: Profile {
@@ -77,14 +76,13 @@ fn crm(world: &mut World, change: CrmChange) -> Reply {
     reply
 }
 
-/// The company's own system answers about the caller of a call.
+/// Delivers the external CRM's lookup response for `call`.
 fn answers(world: &mut World, call: CallId, card: Option<ExternalContact>) -> Reply {
     let number = asked(world, call).number;
     let answer = ScreenPopResponse { crm: CrmName::from("own"), number, call, card };
     crm(world, CrmChange::Card(answer))
 }
 
-/// The question about the caller of a call.
 fn asked(world: &World, call: CallId) -> ScreenPop {
     world.row(call).card.expect("there is a question")
 }
@@ -93,7 +91,7 @@ fn customer(world: &World, id: &str) -> Option<Customer> {
     read_customer(&world.copy.rows, &tenant(), &CustomerId::from(id))
 }
 
-/// The calls that are still to be written, with the numbers in their keys.
+/// The pending write-backs: each key's sequence number and call.
 fn owed(world: &World) -> Vec<(u64, CallId)> {
     let prefix = keys::write_backs(&tenant(), &CrmName::from("own"));
     let rows = world.copy.rows.scan(Table::Owed, &prefix, None, usize::MAX);
@@ -129,7 +127,7 @@ fn nobody_waits_for_a_system_that_does_not_answer() {
     assert_eq!(world.offered_to(call), None);
     world.advance(1);
     assert_eq!(world.offered_to(call).as_deref(), Some("amy"));
-    // The card comes while the phone rings, and counts if amy does not answer.
+    // The response arrives while the phone rings, and takes effect if Amy does not answer.
     answers(&mut world, call, Some(lee()));
     let visit = world.row(call).visit.expect("in the queue");
     assert_eq!((visit.priority, visit.offers.len()), (100, 1));
@@ -258,7 +256,7 @@ fn a_call_is_owed_once_after_its_last_wrap_up() {
     let rows = owed(&world);
     assert_eq!(rows.len(), 1);
     assert_eq!(rows[0].1, call);
-    // Calls within the house are nobody's business.
+    // Internal calls are not written back.
     let inside = world.call("1003", "1001");
     world.leaves(inside);
     let lost = world.call(WANG, "4008");

@@ -1,4 +1,4 @@
-//! Sorting customers with formulas, as long as it takes for a million of them.
+//! Segmentation formula evaluation: determinism, and a benchmark over a million customers.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ use strowger_model::time::TimeMs;
 /// The afternoon of 2026-09-21.
 const NOW: TimeMs = TimeMs(1_790_000_000_000);
 
-/// Five usual formulas.
+/// Five typical formulas.
 const FORMULAS: [&str; 5] = [
     r#"tier == "gold" and days_since(last_purchase) > 365 or region in ["Berlin", "Bonn", "Essen"]"#,
     r#"count(contact, outcome == "complaint" and age < 90 days) >= 2"#,
@@ -19,7 +19,7 @@ const FORMULAS: [&str; 5] = [
     r#"if sum(purchase.price, age < 1 year) > 500 then 3 else if tier == "silver" then 2 else 1"#,
 ];
 
-/// A customer or a record as rows have them: with texts.
+/// A customer or record with string fields, as stored in rows.
 struct Texts {
     happened: Option<Date>,
     fields: BTreeMap<&'static str, String>,
@@ -48,7 +48,7 @@ impl FormulaSource for Texts {
     }
 }
 
-/// A record that happened so many days ago.
+/// A record dated `days_ago`.
 fn record(days_ago: u64, fields: [(&'static str, String); 2]) -> Texts {
     Texts {
         happened: Some(Date::Time(NOW.before(days_ago * 86_400_000))),
@@ -57,7 +57,7 @@ fn record(days_ago: u64, fields: [(&'static str, String); 2]) -> Texts {
     }
 }
 
-/// One of many customers, who differ in everything.
+/// A synthetic customer whose attributes vary with `number`.
 fn customer(number: u64) -> Texts {
     let one_of = |texts: &[&str]| {
         let count = u64::try_from(texts.len()).expect("a few");
@@ -84,11 +84,11 @@ fn customer(number: u64) -> Texts {
     }
 }
 
-/// Works out the five formulas for so many customers; returns how often each gave something.
+/// Evaluates the formulas for `count` customers. Returns how often each was neither missing nor false.
 fn sort(count: u64) -> [u64; 5] {
     let formulas = FORMULAS.map(|text| Formula::parse(text).expect(text));
     let clock = ZonedClock::utc(NOW);
-    // The rows of real customers are read anew, which is not what is measured here.
+    // Reuses 1,000 customers, since loading rows is not part of this benchmark.
     let customers: Vec<Texts> = (0..1_000).map(customer).collect();
     let mut found = [0; 5];
     for customer in customers.iter().cycle().zip(0..count).map(|(customer, _)| customer) {

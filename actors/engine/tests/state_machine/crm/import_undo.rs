@@ -1,4 +1,4 @@
-//! Undoing an import: what returns, what is spared, batches, erasure and expiry.
+//! Import undo: reverted and skipped rows, batching, erasure and expiry.
 
 use strowger_model::command::{Command, CrmChange, ImportBatch, NewOptOut, Rejection, Reply, TaskChange};
 use strowger_model::crm::journal::{ImportRun, JournalEntry, UndoSkipReason};
@@ -44,7 +44,7 @@ fn journal(world: &World, id: ImportRunId) -> Vec<JournalEntry> {
     rows.iter().map(|(_, row)| decode_row(row).expect("an entry")).collect()
 }
 
-/// Undoes a run, and returns why rows were spared.
+/// Undoes a run and returns the reason for each skipped row.
 fn undo(world: &mut World, id: ImportRunId) -> Vec<UndoSkipReason> {
     crm(world, CrmChange::UndoImport(id));
     world.advance(2_000);

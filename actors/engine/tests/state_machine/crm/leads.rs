@@ -1,4 +1,4 @@
-//! Things that agents note in a talk beside notes and cases: leads, and the answers that they have opened.
+//! Leads that agents capture during a call, and FAQ usage counts.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ use crate::crm::cases::{house, world};
 use crate::crm::customers::{LEE, crm};
 use crate::harness::{World, refusal, tenant};
 
-/// An agent writes something about the lead from a call.
+/// Sets one field of the call's lead as `agent`.
 fn write(world: &mut World, call: CallId, agent: &str, text: (&str, &str)) -> Reply {
     let lead =
         LeadInput { call, agent: Some(AgentId::from(agent)), fields: [(text.0.to_owned(), text.1.to_owned())].into() };
@@ -117,7 +117,7 @@ fn a_lead_comes_onto_the_list_of_its_agent_on_its_day() {
     assert_eq!(due(&world, "amy"), [id_for_call(call)]);
     assert!(due(&world, "bob").is_empty());
 
-    // The next talk goes on with this lead, and begins no other.
+    // The next call updates this lead instead of creating another.
     world.register("1001", "desk", 3_600);
     let again = world.call(LEE, "4008");
     world.agent_answers(again);
@@ -137,7 +137,7 @@ fn answers_that_agents_open_are_counted() {
         let used = read_faq_usage(&world.copy.rows, &tenant(), "How long?");
         assert_eq!(used.opened, count);
     }
-    // Nobody opens it any more.
+    // The entry goes unused for the retention period.
     world.now += FAQ_KEPT_MS + 1;
     for n in 0..200 {
         crm(&mut world, CrmChange::FaqOpened(format!("Why {n}?")));

@@ -1,5 +1,5 @@
-//! Two customers who are the same person become one: everything goes over, however much it is, and nothing is called or
-//! counted twice.
+//! Merging duplicate customers: all data moves to the survivor, in batches if needed, and nothing is dialled or counted
+//! twice.
 
 use strowger_model::command::{CrmChange, NewOptOut, Rejection, Reply, TaskChange, TaskReply};
 use strowger_model::crm::case::CaseList;
@@ -29,7 +29,6 @@ fn merged(world: &World, from: &str) -> Option<MergedRow> {
     read_merged(&world.copy.rows, &tenant(), &from.into())
 }
 
-/// Makes one customer of two.
 fn merge(world: &mut World, from: &str, into: &str) -> Reply {
     crm(world, CrmChange::Merge(from.into(), into.into()))
 }
@@ -55,7 +54,7 @@ fn purchases(world: &World, of: &str) -> Vec<Record> {
     records_of(rows, &tenant(), &of.into(), &kind, None, usize::MAX)
 }
 
-/// A call for the campaign that a customer is to get.
+/// Adds a campaign task for the customer.
 fn to_call(world: &mut World, id: &str) -> TaskId {
     let wish = NewTask { customer: Some(CustomerId::from(id)), number: None, ..wish(LEE) };
     match crm(world, CrmChange::Task(TaskChange::Add(wish))) {
@@ -64,7 +63,7 @@ fn to_call(world: &mut World, id: &str) -> TaskId {
     }
 }
 
-/// Lee and Lea are the same person. The campaign has calls for both.
+/// Lee and Lea are duplicates, each with a campaign task.
 fn two() -> (World, [TaskId; 2]) {
     let mut world = world_with(|_, _| {});
     for (id, number) in [("lee", LEE), ("lea", OTHER)] {
@@ -102,7 +101,7 @@ fn everything_of_a_customer_goes_over_in_one_commit() {
     assert_eq!(contacts, [Some(call)]);
     assert_eq!(world.cdr(call).customer, Some(CustomerId::from("lea")));
     assert_eq!(world.row(live).customer, Some(CustomerId::from("lea")));
-    // Nobody is called twice for one campaign.
+    // Only one task per campaign stays open.
     let states = [of_lee, of_lea].map(|id| task(&world, id).state.is_open());
     assert_eq!(states, [false, true]);
     let row = merged(&world, "lee").expect("the id leads on");
@@ -124,7 +123,7 @@ fn many_purchases_go_over_in_portions_that_go_on_alone() {
     merge(&mut world, "lee", "lea");
     assert_eq!(purchases(&world, "lea").len(), 50, "the first portion");
     assert!(merged(&world, "lee").is_some_and(|row| row.is_moving));
-    // The other one is merged as well, while some are still on their way.
+    // The target is itself merged while records are still moving.
     merge(&mut world, "lea", "ann");
     world.advance(1);
     assert_eq!(purchases(&world, "ann").len(), 120);
@@ -146,7 +145,7 @@ fn former_id_still_means_the_customer_who_has_everything() {
     let call = world.call("+4930123456", "4008");
     merge(&mut world, "lee", "lea");
     let lea = || Some(CustomerId::from("lea"));
-    // Screens, files and programs may have read the id a moment before.
+    // Desktops, imports and API clients may have read the id just before the merge.
     buys(&mut world, "lee", "P1");
     let mut file = batch(0, &[], true);
     (file.count, file.records) = (1, vec![purchase("lee", "P2")]);
@@ -168,7 +167,7 @@ fn former_id_still_means_the_customer_who_has_everything() {
 #[test]
 fn merging_goes_on_from_one_to_the_next_and_back() {
     let (mut world, [of_lee, _]) = two();
-    // The first version of Ann has nothing to do with the others.
+    // Ann's first version predates the merges and must not be attributed to them.
     for numbers in [&["+8613800138001"][..], &[]] {
         put(&mut world, profile("ann", numbers));
     }
@@ -274,7 +273,7 @@ fn a_merged_id_is_free_only_for_a_new_customer() {
     let again = |expected| CrmChange::Put { profile: profile("lee", &[LEE]), expected };
     let reply = crm(&mut world, again(None));
     assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "{reply:?}");
-    // They were two after all. The history goes on where it had ended.
+    // The merge was a mistake. Version numbering resumes where it left off.
     let made = Reply::Customer { id: "lee".into(), version: 2 };
     assert_eq!(crm(&mut world, again(Some(0))), made);
     assert_eq!(merged(&world, "lee"), None);

@@ -1,4 +1,4 @@
-//! Records of customers, the history of both, and the facts that rules and formulas are given.
+//! Customer records, version history, and the facts available to rules and formulas.
 
 use std::collections::BTreeMap;
 
@@ -173,7 +173,7 @@ fn caller_is_the_customer_of_the_client_that_is_called() {
         one.client = client.map(ClientName::from);
         put(&mut world, one);
     }
-    // The number 4009 is of no client: there the one last in contact is meant.
+    // 4009 belongs to no client, so the most recently contacted customer matches.
     for (number, wanted) in [("4009", "a"), ("4008", "c"), ("4009", "c"), ("4008", "c")] {
         let call = world.call(LEE, number);
         let found = world.row(call).customer;
@@ -181,7 +181,7 @@ fn caller_is_the_customer_of_the_client_that_is_called() {
         world.leaves(call);
         world.advance(1_000);
     }
-    // The last one left is of another client, whose customers are not told to those who answer for this one.
+    // The last remaining customer belongs to another client and must not be disclosed to this one.
     for (gone, wanted) in [("c", Some("b")), ("b", None)] {
         let customer = CustomerId::from(gone);
         crm(&mut world, CrmChange::Delete { customer });
@@ -273,7 +273,7 @@ fn facts_are_typed_in_the_order_of_time_and_linked() {
     assert!(facts.contacts.iter().all(|one| one.queue == support));
 }
 
-/// A company in Shanghai with fields of its own, and Lee, who has bought two machines of one product there.
+/// A Shanghai company with custom fields, and Lee, who has bought the same product twice.
 fn company() -> (World, Site) {
     let mut site = site();
     site.tariff.offsets = vec![(TimeMs(0), 8 * 3_600)];
@@ -296,7 +296,7 @@ fn company() -> (World, Site) {
     put_record(&mut world, record("dealer", "D1", None, &[("city", "Xian")]), None);
     let model = [("model", "Washer 7"), ("warranty_months", "24")];
     put_record(&mut world, record("product", "WM-7", None, &model), None);
-    // The amounts are those that a table in German has as `1.000` and `1,234`.
+    // A German spreadsheet writes these amounts as `1.000` and `1,234`.
     for (id, date, price) in [("P1", "2026-03-01", "1000"), ("P2", "2024-05-01", "1.2340")] {
         let fields = [("date", date), ("price", price), ("product", "WM-7")];
         let sold = record("purchase", id, Some("lee"), &fields);

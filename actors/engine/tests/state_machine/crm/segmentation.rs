@@ -1,5 +1,4 @@
-//! Customers are sorted: at once when something happens to one, and all of them when the rules have changed or a
-//! day has passed.
+//! Segmentation: one customer immediately on a change, and all customers after a rule change and daily.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -34,7 +33,7 @@ fn segment(name: &str, when: &str) -> SegmentSpec {
     SegmentSpec { name: name.to_owned(), title: name.to_owned(), when: Some(formula(when)), ..SegmentSpec::default() }
 }
 
-/// A shop that has to know the region of its customers.
+/// A shop with `region` as a key field.
 fn shop() -> Site {
     let mut region = FieldSpec::new("region", "Region", FieldType::Text);
     region.key = true;
@@ -56,7 +55,7 @@ fn customer(world: &World, id: &str) -> Customer {
     customer.expect("the customer is there")
 }
 
-/// A customer has bought something for 499.
+/// A purchase record with a price of 499.
 fn bought(customer: &str, purchase: &str) -> RecordContent {
     RecordContent {
         kind: "purchase".into(),
@@ -73,14 +72,14 @@ fn buys(world: &mut World, customer: &str, purchase: &str) {
     assert!(matches!(reply, Reply::Record { .. }), "{reply:?}");
 }
 
-/// The segments, the tier by rule and the offer of a customer.
+/// A customer's segments, rule-derived tier and offer segment.
 fn sorted(world: &World, id: &str) -> (String, Option<String>, Option<String>) {
     let standing = customer(world, id).standing;
     let segments: Vec<String> = standing.segments.into_iter().collect();
     (segments.join(" "), standing.tier, standing.strategy)
 }
 
-/// The numbers of all customers are the sums over their rows, and each has an index row for each segment.
+/// Checks that the stored totals match the customer rows, and that each segment membership has an index row.
 pub fn numbers_fit(world: &World) {
     let rows = &world.copy.rows;
     let all = rows_of(rows, &[Table::Customer]);
@@ -153,7 +152,7 @@ fn an_import_of_purchases_is_no_event_for_each_customer() {
     assert_eq!(told(&world), before + 1, "a change by hand is told");
 }
 
-/// Customers whose rows an older program has written, without standings and their numbers.
+/// Rows written by an older release have no derived profile and are missing from the totals.
 #[test]
 fn customers_of_an_older_program_are_counted_once() {
     let mut world = World::with_site(shop());
@@ -211,7 +210,7 @@ fn a_tier_that_somebody_has_written_counts_first() {
     }
 }
 
-/// The answer to the offer in the last contact of Lee.
+/// The offer result in Lee's latest interaction.
 fn answered(world: &World) -> Option<OfferResult> {
     let timeline = keys::timeline(&tenant(), &CustomerId::from("lee"));
     let contacts = world.copy.rows.scan(Table::Interaction, &timeline, None, 1);
@@ -237,7 +236,7 @@ fn the_answer_to_an_offer_stands_in_contact_and_numbers() {
     world.agent_answers(call);
     assert_eq!(world.act(answer(call, OfferResult::Taken)), Reply::Done);
     assert_eq!(counted(&world), (None, None), "the talk may change it");
-    // The agent clicks the customer who is there already.
+    // The agent reattaches the same customer.
     let same = Some(CustomerId::from("lee"));
     let change = CrmChange::Attach { call, customer: same };
     assert_eq!(crm(&mut world, change), Reply::Done);
@@ -278,7 +277,7 @@ fn sort(world: &mut World, step: SegmentationStep) -> Reply {
     crm(world, CrmChange::Sort { site_version, step })
 }
 
-/// The first step of a node: it looks who is among the best.
+/// A round's first step: scans all customers for the top-percent thresholds.
 fn begin(world: &World) -> SegmentationStep {
     let (site, now) = (site_of(world), TimeMs(world.now));
     let known = read_segmentation(&world.copy.rows, &tenant());
@@ -292,7 +291,7 @@ fn begin(world: &World) -> SegmentationStep {
     }
 }
 
-/// The next portion, as it is worked out by a node that has just begun to lead.
+/// The next batch, as a newly elected leader would compute it.
 fn next_portion(world: &World) -> SegmentationBatch {
     let (site, row) = (site_of(world), sorting(world));
     let rows = &world.copy.rows;
@@ -302,7 +301,7 @@ fn next_portion(world: &World) -> SegmentationBatch {
     portion
 }
 
-/// Sorts everybody. Returns how many portions that took.
+/// Re-segments all customers and returns the number of batches.
 fn sort_all(world: &mut World) -> usize {
     let first = begin(world);
     assert_eq!(sort(world, first), Reply::Done);
@@ -317,7 +316,7 @@ fn sort_all(world: &mut World) -> usize {
     unreachable!("the last portion ends it")
 }
 
-/// So many customers from a file, each with as many points as the number in the id says.
+/// Imports `customers` customers, each with `points` equal to its index.
 fn fill(world: &mut World, customers: u64) {
     let ids: Vec<u64> = (0..customers).collect();
     for part in ids.chunks(100) {
@@ -343,7 +342,7 @@ fn other_rules_sort_everybody_anew_in_portions() {
     let portion = next_portion(&world);
     assert_eq!(portion.changes.len(), SORTED_AT_ONCE);
     assert!(portion.changes.iter().any(|one| one.customer.as_str() == "c1"));
-    // Something happens to a customer before the portion is committed.
+    // A customer changes before the batch is committed.
     buys(&mut world, "c1", "P1");
     buys(&mut world, "c1", "P2");
     let step = SegmentationStep::Portion(portion);
@@ -399,7 +398,7 @@ fn rules_that_come_back_sort_everybody_once_more() {
     buys(&mut world, "lee", "P2");
     assert_eq!(sorted(&world, "lee").0, "buyer");
 
-    // No node has looked at all customers in between.
+    // No full round ran under the interim rules.
     assert_eq!(world.apply_site(shop(), 2), Reply::Site { version: 3 });
     sort_all(&mut world);
     assert_eq!(sorted(&world, "lee").0, "regular");
@@ -444,7 +443,7 @@ fn the_best_fifth_is_a_fifth_and_stays_so() {
     let looked = row.looked;
     assert_eq!((row.changed, row.thresholds), (0, before));
 
-    // On the same day others come, so that another fifth may be the best.
+    // An import on the same day may shift the top 20%.
     let more = ImportBatch { import: "more".to_owned(), ..batch(0, &[9_001], true) };
     import(&mut world, more.clone());
     let wanted = |world: &World| {
@@ -458,7 +457,7 @@ fn the_best_fifth_is_a_fifth_and_stays_so() {
     let row = sorting(&world);
     assert_eq!(row.looked, looked + 1);
 
-    // The same file again changes nobody.
+    // Reimporting the same file changes nothing.
     world.advance(1_000);
     let again = ImportBatch { restart: true, ..more };
     import(&mut world, again);

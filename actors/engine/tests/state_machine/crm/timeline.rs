@@ -1,4 +1,4 @@
-//! The timeline of a customer has messages, callbacks and calls for campaigns beside calls.
+//! The customer timeline: voicemail, campaign calls and imported contacts.
 
 use strowger_model::command::{CrmChange, ImportBatch, Reply};
 use strowger_model::crm::customer::read_customer;

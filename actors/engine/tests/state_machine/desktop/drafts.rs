@@ -1,5 +1,4 @@
-//! An agent has begun to write about a talk: that outlives the agent's screen, and becomes a case in any event. And agents
-//! call back for cases.
+//! Wrap-up drafts, which survive the agent's browser and always become a case, and calls placed for a case.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::call::{Cause, LegRole};
@@ -22,7 +21,7 @@ fn complaint(subject: &str) -> Option<CaseChange> {
     Some(CaseChange::Open(NewCase { subject: subject.to_owned(), ..NewCase::new("complaint".into()) }))
 }
 
-/// Amy's screen sends what she has written so far.
+/// Autosaves Amy's wrap-up draft.
 fn keeps(world: &mut World, call: CallId, case: Option<CaseChange>) {
     let next = None;
     let draft = Box::new(WrapUpDraft { call, case, next });
@@ -34,7 +33,6 @@ fn types(world: &mut World, call: CallId, subject: &str) {
     keeps(world, call, complaint(subject));
 }
 
-/// The only case that there is.
 fn only(world: &World) -> Case {
     let mut found = cases_in(world, CaseList::All);
     assert_eq!(found.len(), 1, "{found:?}");
@@ -48,7 +46,7 @@ fn draft_becomes_a_case_when_the_agent_leaves_the_talk() {
     types(&mut world, call, "It");
     types(&mut world, call, "It leaks");
     assert!(cases_in(&world, CaseList::All).is_empty(), "Amy is still writing");
-    // Her browser is closed, and another node leads from here on.
+    // Her browser closes, and the leader fails over.
     world.copy = Copy::restored(&world.copy.rows);
     world.advance(20 * MINUTE);
     assert_eq!(world.agent("amy"), AgentState::Ready);
@@ -57,7 +55,7 @@ fn draft_becomes_a_case_when_the_agent_leaves_the_talk() {
     assert_eq!(found.content.customer, Some("lee".into()));
     assert_eq!(found.calls, [call]);
     assert_eq!(found.written_by, WrittenBy::Token("amy".to_owned()));
-    // The last words were still on their way.
+    // A late autosave updates the same case.
     types(&mut world, call, "It leaks since May");
     assert_eq!(only(&world).content.subject, "It leaks since May");
 }
@@ -106,7 +104,7 @@ fn draft_is_written_if_the_call_is_lost() {
     let customer = world.leg(call, |role| matches!(role, LegRole::Trunk(..)));
     world.answers(call, customer.id);
     types(&mut world, call, "It leaks");
-    // The customer hangs up, and nothing more is heard of the call.
+    // The customer hangs up, and the owner sends no further reports.
     world.observe(call, vec![ended(customer.id, Cause::NORMAL)]);
     assert_eq!(cases_in(&world, CaseList::All).len(), 1);
     world.now += 10 * MINUTE;
@@ -120,7 +118,7 @@ fn end_of_a_talk_takes_the_place_of_its_draft() {
     let mut world = cases::world(cases::house());
     let call = cases::talked(&mut world);
     types(&mut world, call, "It le");
-    // A screen that gets no answer sends the end once more.
+    // The desktop resubmits when it gets no response.
     for _ in 0..2 {
         let end = WrapUpSubmission {
             call,

@@ -1,4 +1,4 @@
-//! After the talk: outcomes, also where the queue forces one, notes, and where both stand.
+//! Wrap-up: optional and required outcomes, notes, and where they are stored.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::command::{Action, AuthoredCommand, Command, CrmChange, Rejection, Reply};
@@ -37,7 +37,7 @@ pub(crate) fn guide() -> AgentScriptSpec {
     AgentScriptSpec { steps }
 }
 
-/// Three outcomes, a script, and a customer; Amy is at work, with ten seconds of wrap-up.
+/// Three outcomes, an agent script and a customer. Amy is signed in, with a 10 s wrap-up.
 fn world(rule: OutcomeRule) -> World {
     let mut site = site();
     let outcomes = ["order", "complaint/broken", "complaint/late delivery"];
@@ -68,7 +68,7 @@ fn world(rule: OutcomeRule) -> World {
     world
 }
 
-/// Amy has talked with Lee for a minute.
+/// Completes a one-minute call between Lee and Amy.
 fn talked(world: &mut World) -> CallId {
     let call = world.call(LEE, "4008");
     world.agent_answers(call);
@@ -86,12 +86,10 @@ fn noted(call: CallId, text: &str) -> Action {
     Action::Note { call, agent: Some(amy()), text: text.to_owned() }
 }
 
-/// The outcome in the record of a call.
 fn recorded(world: &World, call: CallId) -> Option<String> {
     world.cdr(call).summary.outcome().map(str::to_owned)
 }
 
-/// The last contact of Lee.
 fn contact(world: &World) -> Interaction {
     let prefix = keys::timeline(&tenant(), &CustomerId::from("lee"));
     let rows = world.copy.rows.scan(Table::Interaction, &prefix, None, 1);
@@ -153,7 +151,7 @@ fn agent_who_chooses_nothing_is_not_lost_for_ever() {
     let events = world.events();
     let told = events.iter().filter(|one| one.kind == "agent.outcome_missing");
     assert_eq!(told.count(), 1);
-    // It can still be made good, and the history stays.
+    // An outcome can still be set later, and the history is kept.
     world.advance(1_000);
     assert_eq!(world.act(chosen(call, "order")), Reply::Done);
     let outcomes = world.cdr(call).summary.outcomes;
@@ -163,7 +161,7 @@ fn agent_who_chooses_nothing_is_not_lost_for_ever() {
     assert_eq!(outcomes[1].by, "amy");
 }
 
-/// The outcomes that figures count for a queue or an agent: the quarter of an hour, the name and the number of calls.
+/// Outcome stats for a queue or agent: (15-minute interval, outcome, calls).
 fn counted(world: &World, subject: &Subject) -> Vec<(TimeMs, String, u64)> {
     let quarters = world.outcomes(subject).into_iter();
     let all = quarters.flat_map(|(quarter, tally)| {
@@ -188,7 +186,7 @@ fn figures_count_the_outcome_that_holds() {
         assert!(counted(&world, subject).is_empty(), "the call goes on");
     }
     world.leaves(call);
-    // The quarter of an hour in which the call ended has it, whenever it is chosen.
+    // The outcome counts in the interval in which the call ended, whenever it is chosen.
     let quarter = quarter_of(world.cdr(call).ended_at);
     for outcome in ["order", "complaint/broken"] {
         world.act(chosen(call, outcome));
@@ -241,7 +239,7 @@ fn phone_chooses_an_outcome_by_its_place() {
     assert_eq!(recorded(&world, call).as_deref(), Some(wanted));
     world.advance(10_000);
     assert_eq!(world.agent("amy"), AgentState::Ready);
-    // Nothing else is forced, and the last talk keeps its code.
+    // After wrap-up, the feature code still applies to the last call.
     world.call("1001", "*161");
     assert_eq!(recorded(&world, call).as_deref(), Some("order"));
 }
@@ -375,7 +373,7 @@ fn way_through_a_script_is_kept_with_the_contact() {
     assert!(matches!(refusal(&reply), Rejection::NotFound(_)), "{reply:?}");
     world.leaves(call);
     assert_eq!(contact(&world).guides, "order: new");
-    // The last answer may come when the caller has hung up.
+    // The last answer may arrive after the caller has hung up.
     assert_eq!(world.act(way("order", &["new", "by post"])), Reply::Done);
     let wanted = "order: new → by post";
     assert_eq!(world.cdr(call).summary.joined_script_paths(), wanted);
@@ -388,7 +386,7 @@ fn wrap_up_is_not_counted_while_the_exchange_stands_still() {
     for (rule, most_ms) in [(OutcomeRule::default(), 10_000), (OutcomeRule::Forced, most_ms)] {
         let mut world = world(rule);
         let call = talked(&mut world);
-        // No tick comes for half an hour, and the first entry then is none either.
+        // No tick for half an hour, and the first entry afterwards is not a tick either.
         world.now += 1_800_000;
         world.act(chosen(call, "order"));
         world.advance(1);

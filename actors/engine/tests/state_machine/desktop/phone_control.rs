@@ -1,5 +1,4 @@
-//! A screen controls the phone beside it: answering, holding, hanging up; and agents and supervisors reach
-//! each other.
+//! Desktop call control (answer, hold, hang up), and messages between agents and supervisors.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::call::reconcile::{Audio, Effect, reconcile_plan};
@@ -31,7 +30,7 @@ fn ringing_phone_is_called_anew_once_it_is_free() {
     assert_ne!(again, first);
     assert!(world.row(call).leg(again).is_some_and(|leg| leg.answers));
     assert_eq!(world.agent("amy"), AgentState::Offered);
-    // A second press changes nothing.
+    // Answering again is a no-op.
     assert_eq!(world.act(answer()), Reply::Done);
     world.run();
     assert_eq!(world.far_leg(call), again);
@@ -67,7 +66,7 @@ fn hold_by_command_lasts_until_it_is_taken_back() {
     world.run();
     assert!(matches!(hears(&world, call, caller), Audio::Music(_)));
     assert_eq!(world.agent("amy"), AgentState::Held);
-    // Her phone refreshes its session, and knows nothing of the hold.
+    // Her phone, unaware of the hold, refreshes its session.
     world.observe(call, vec![held(own, false)]);
     assert_eq!(world.agent("amy"), AgentState::Held);
     assert_eq!(world.act(hold(false)), Reply::Done);

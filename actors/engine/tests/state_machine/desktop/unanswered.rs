@@ -1,4 +1,4 @@
-//! An agent whose call nobody answers is told why.
+//! The desktop shows an agent why an outgoing call was not answered.
 
 use strowger_model::call::Cause;
 use strowger_model::command::{Action, Command, Dial, Reply};
@@ -8,7 +8,7 @@ use strowger_model::limits;
 
 use crate::harness::{Phone, World, agent_key, tenant};
 
-/// Amy's phone calls a number, and she picks up.
+/// Click-to-dial from Amy's extension; she answers her own leg.
 fn calls(world: &mut World, to: &str) -> CallId {
     let reply = world.propose(Command::Dial {
         id: String::new(),

@@ -1,4 +1,4 @@
-//! Emergency calls, and how many calls an extension may have outside.
+//! Emergency calls, and per-extension call limits.
 
 use strowger_model::call::reconcile::LegPhase;
 use strowger_model::call::stage::Stage;
@@ -20,7 +20,7 @@ use crate::trunk::channels::restarts_equal;
 const A: &str = "sip:112@127.0.0.81:5060";
 const B: &str = "sip:112@127.0.0.82:5060";
 
-/// Two trunks `a` and `b` with a channel each, and no route at all.
+/// Trunks `a` and `b` with `channels` channels each, and no routes.
 fn no_route(channels: u32) -> Site {
     let mut site = site();
     let trunk = |host: &str| TrunkSpec {
@@ -39,7 +39,7 @@ fn no_route(channels: u32) -> Site {
     site
 }
 
-/// The alarm about the use that this extension makes of the exchange.
+/// The extension's usage anomaly alarm, if any.
 fn unusual(world: &World, extension: &str) -> Option<UsageAnomaly> {
     let key = (tenant(), Extension::from(extension));
     let row = world.state(|state| state.usage.get(&key).cloned());
@@ -50,7 +50,7 @@ fn in_use(world: &World, name: &str) -> usize {
     world.state(|state| state.channels_in_use(&(tenant(), TrunkName::from(name))))
 }
 
-/// Where emergency services were rung, in order.
+/// The URIs of the call's trunk legs, in dialling order.
 fn rung(world: &World, call: CallId) -> Vec<String> {
     let legs = world.row(call).legs;
     let legs = legs.iter().filter(|leg| matches!(leg.role, LegRole::Trunk(..)));
@@ -70,11 +70,11 @@ fn an_emergency_number_needs_no_route_and_wins_over_extensions() {
         assert_eq!(rung(&world, call), [A], "{to}");
         world.leaves(call);
     }
-    // Anonymous callers cannot make emergency calls through the exchange.
+    // Anonymous callers cannot place emergency calls through the PBX.
     let reply = world.invite_at(1, "anonymous", "112");
     assert_eq!(reply, Reply::CallRefused(Cause::FORBIDDEN));
 
-    // Without any trunk, an extension that has the number is better than nobody.
+    // With no trunk at all, fall back to the extension with that number.
     site.trunks.clear();
     let mut alone = World::with_site(site);
     alone.register("112", "desk", 3_600);
@@ -93,7 +93,7 @@ fn number_of_the_site_takes_emergencies_only_if_it_may() {
     let call = world.call("1001", "112");
     assert_eq!(rung(&world, call), [A]);
 
-    // A plant has a fire brigade of its own.
+    // An industrial plant with its own fire brigade.
     site.emergency_here.insert("112".to_string());
     let mut plant = World::with_site(site);
     plant.register("1008", "desk", 3_600);
@@ -204,7 +204,7 @@ fn on_full_trunks_the_youngest_other_call_makes_room() {
     assert_eq!(rung(&world, call), [A]);
     assert_eq!(in_use(&world, "a"), 1, "the far end never counts too many");
 
-    // An emergency call ends no other emergency call: the far end decides.
+    // An emergency call never preempts another: it is sent anyway, and the carrier decides.
     let second = world.call("1002", "112");
     world.advance(limits::EMERGENCY_WAIT_MS);
     assert!(world.is_live(call));
@@ -223,7 +223,7 @@ fn an_emergency_does_not_wait_for_the_call_that_makes_room() {
     world.advance(5_000);
     let young = world.call("via-a", "4010");
     assert_eq!(world.word(young), "bridged");
-    // Its node does nothing for a while.
+    // The preempted call's owner is stalled.
     let reply = world.invite_at(1, "1001", "112");
     let Reply::Call { call, .. } = reply else { panic!("{reply:?}") };
     assert_eq!(world.row(young).stage, Stage::Clearing);
@@ -247,7 +247,7 @@ fn without_ports_the_youngest_call_at_the_address_makes_room() {
     };
     world.run();
     let call = world.call("1001", "112");
-    // Its node could not even send the INVITE.
+    // The node had no RTP ports to send the INVITE.
     let leg = world.far_leg(call);
     world.set_phase(call, leg, LegPhase::Gone);
     let ended = Observation::LegEnded {
@@ -260,7 +260,7 @@ fn without_ports_the_youngest_call_at_the_address_makes_room() {
     };
     world.observe(call, vec![ended]);
     world.run();
-    // Each of them waits in a queue and has one leg; the emergency call needs ports for two.
+    // Each queued call has one leg, and the emergency call needs ports for two.
     for ended in [young, youngest] {
         assert_eq!(world.cdr(ended).cause.q850, Cause::PREEMPTED.q850);
     }
@@ -299,7 +299,7 @@ fn a_refused_emergency_call_goes_on_with_few_attempts() {
     assert!((50..70).contains(&attempts), "{attempts}");
 }
 
-/// A site whose only way out is trunk `a`, with so many channels.
+/// A site whose only outbound trunk is `a`, with `channels` channels.
 fn one_way_out(channels: u32) -> Site {
     let mut site = no_route(channels);
     for (name, trunk) in &mut site.trunks {
@@ -323,7 +323,7 @@ fn no_emergency_call_is_refused_but_only_the_first_end_others() {
     assert_eq!(live(&world), talks.len() - limits::EMERGENCY_CALLS);
     assert_eq!(unusual(&world, "1001"), Some(UsageAnomaly::Emergencies));
 
-    // Somebody else finds room all the same, also where only emergency calls are left.
+    // Other extensions can still preempt, even when only emergency calls remain.
     let others = ["1002", "1003"].map(|from| {
         let help = world.call(from, "112");
         world.advance(limits::EMERGENCY_WAIT_MS);
@@ -358,7 +358,7 @@ fn stolen_password_does_not_occupy_the_whole_emergency_service() {
     assert_eq!(calls.iter().filter(|call| is_out(&world, call)).count(), most);
     let others = world.call("1002", "112");
     assert!(is_out(&world, &others));
-    // It is not refused: it follows as soon as one of the others is over.
+    // The excess call is not refused: it is dialled once one of the others ends.
     world.leaves(calls[0]);
     world.advance(limits::EMERGENCY_AGAIN_MS);
     assert!(is_out(&world, &calls[most]));
@@ -556,7 +556,7 @@ fn the_limit_of_calls_outside_holds_for_the_whole_cluster() {
     world.leaves(calls[0]);
     let again = world.call("1001", "05550");
     assert!(world.is_live(again));
-    // A node that dies takes its calls with it or hands them on: the count is the same.
+    // Whether a failed node's calls are lost or fail over, the count matches the live calls.
     world.node_down(1, 1);
     world.run();
     let key = (tenant(), Extension::from("1001"));

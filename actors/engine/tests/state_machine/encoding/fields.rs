@@ -1,7 +1,7 @@
-//! Records of an older and of a newer program: one lacks a field that this program knows, the
-//! other has fields that it does not know. Both are read right.
+//! Schema evolution: records from an older release lack fields, and those from a newer one have unknown fields. Both
+//! must decode.
 //!
-//! The records are changed with another reader of MessagePack.
+//! The tests edit the records with an independent MessagePack library.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ fn decoded(bytes: &[u8]) -> Value {
     value
 }
 
-/// The fields of the record at `path`, below the fields of the whole.
+/// The fields of the nested record at `path`.
 fn fields<'v>(value: &'v mut Value, path: &[&str]) -> &'v mut Vec<(Value, Value)> {
     match (value, path) {
         (Value::Map(fields), []) => fields,
@@ -37,7 +37,7 @@ fn fields<'v>(value: &'v mut Value, path: &[&str]) -> &'v mut Vec<(Value, Value)
     }
 }
 
-/// Reads `record` after its encoded form was changed.
+/// Encodes `record`, applies `change` to the encoded form, and decodes the result.
 fn changed<T: Serialize + DeserializeOwned>(record: &T, change: impl FnOnce(&mut Value)) -> T {
     let before = encode_row(record);
     let mut value = decoded(&before);
@@ -48,7 +48,7 @@ fn changed<T: Serialize + DeserializeOwned>(record: &T, change: impl FnOnce(&mut
     decode_row(&bytes).expect("still a record of its type")
 }
 
-/// Adds what a newer program could have added: a number, a text, and a record with lists.
+/// Adds fields that a newer release might have: a number, a string, and a nested record.
 fn add_unknown(fields: &mut Vec<(Value, Value)>) {
     let record = Value::Map(vec![
         ("list".into(), Value::Array(vec![1.into(), Value::Nil])),

@@ -1,5 +1,5 @@
-//! The encodings of everything a log or a row may hold, recorded in `frozen/`. They keep nodes of
-//! two versions able to understand each other, and each node able to read its older data.
+//! The encodings of all log and row types, recorded in `frozen/`. They keep mixed-version clusters compatible and older
+//! data readable.
 
 use std::path::Path;
 
@@ -53,7 +53,7 @@ fn table(listing: Listing, table: Table) -> Listing {
         Table::CustomerImport => rows!(ImportRow, RejectedRow, ImportRun, JournalEntry),
         Table::Merged => rows!(MergedRow),
         Table::Standing => rows!(SegmentationRow, ProfileCounts),
-        // Another table has their type.
+        // Their row type is listed under another table.
         Table::ClosedConversation | Table::Erased => listing,
         _ => {
             let mut visitor = RowType(table, listing);
@@ -73,7 +73,7 @@ fn commands_and_rows_keep_their_encodings() {
     all.check(&folder, FEATURE_LEVEL);
 
     let mut recorded = strowger_kit::frozen::recorded_levels(&folder, levels::FIRST_DERIVED);
-    // The address types of other crates.
+    // Skip the address types defined in other crates.
     recorded.retain(|name, _| !name.ends_with("::V4") && !name.ends_with("::V6"));
     let declared = levels::DECLARED.keys().copied();
     for name in recorded.keys().map(String::as_str).chain(declared) {

@@ -19,9 +19,9 @@ use strowger_model::ports::{FEATURE_LEVEL, Machine};
 
 use crate::rows::Copy;
 
-/// The enums whose variants are commands or subcommands end in one of these.
+/// Name suffixes of the enums whose variants are commands or subcommands.
 const COMMAND_ENUMS: [&str; 4] = ["Command::", "Action::", "Change::", "Observation::"];
-/// These end alike, but are data in rows.
+/// Enums with those suffixes that are row data, not commands.
 const ROW_ENUMS: [&str; 3] = ["ImportedChange::", "ManualAction::", "SweepAction::"];
 
 fn read(level: u32) -> io::Result<String> {

@@ -1,4 +1,4 @@
-//! Feature levels: a level is raised once every node reads it. Programs that do not read it stop.
+//! Feature levels: a level is raised once every node supports it, and a binary that does not support it stops.
 
 use strowger_engine::ExchangeMachine;
 use strowger_model::cluster::meta::{META_KEY, MetaRow};
@@ -38,7 +38,7 @@ fn raise() -> Command {
     Command::Raise { level: NEXT }
 }
 
-/// Three nodes that all read the next level, which is in force.
+/// Three nodes that support the next level, after it was activated.
 fn raised() -> World {
     let mut world = World::new();
     for node in 1..=3 {
@@ -48,7 +48,7 @@ fn raised() -> World {
     world
 }
 
-/// The machine of a program that reads `level`, at these rows.
+/// The state machine of a binary that supports `level`, restored from `rows`.
 fn reading(level: u32, rows: &MemRows) -> ExchangeMachine {
     let sink = Box::new(Recorder::default());
     let mut machine = ExchangeMachine::new(SharedState::default(), sink).with_feature_level(level);
@@ -107,7 +107,7 @@ fn a_program_stops_before_a_level_it_does_not_read() {
     assert_eq!(old.unsupported_level(&[]), None);
     let new = reading(NEXT, &world.copy.rows);
     assert_eq!(new.unsupported_level(&batch(&[Command::Tick, raise()])), None);
-    // Rows written after that entry: a snapshot, or its own after a newer program ran on them.
+    // Rows written after the raise: from a snapshot, or local rows that a newer binary has run on.
     let world = raised();
     let old = reading(FEATURE_LEVEL, &world.copy.rows);
     assert_eq!(old.unsupported_level(&[]), Some(NEXT));

@@ -1,4 +1,4 @@
-//! The table declarations against stored rows, the releases and the manual.
+//! Checks the table declarations against stored rows, release fixtures and the manual.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! Forms of values, and bytes that are no record.
+//! MessagePack encoding of values, and rejection of malformed input.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -136,11 +136,11 @@ fn damaged_records_are_refused_with_a_reason() {
     let why = |bytes: &[u8]| decode::<Record>(bytes).map_err(|why| why.to_string());
     let longer = [&whole[..], b"\0\0"].concat();
     assert_eq!(why(&longer), Err("2 trailing bytes after the record".to_owned()));
-    // The beginning of a list.
+    // A trailing array header.
     assert!(decode::<Record>(&[&whole[..], b"\x91"].concat()).is_err());
     let short = b"\x81\xa4name\xa3amy";
     assert_eq!(why(short), Err("missing field `doing`".to_owned()));
-    // A variant without its content, a list that is too long.
+    // A variant without its payload, and an array that is too long.
     assert!(decode::<Doing>(b"\xa7Ringing").is_err());
     assert!(decode::<[u8; 2]>(b"\x93\x01\x02\x03").is_err());
 }
@@ -163,7 +163,7 @@ fn deep_records_are_refused() {
     };
     assert!(decode::<SkillRule>(&all(strowger_model::limits::SKILL_RULE_DEPTH)).is_ok());
     assert!(decode::<SkillRule>(&all(100_000)).is_err());
-    // As deep as can be read: what follows is counted there too.
+    // Trailing bytes are also counted at the maximum nesting depth.
     let longer = [all(90), vec![0]].concat();
     let why = decode::<SkillRule>(&longer).map_err(|why| why.to_string());
     assert_eq!(why, Err("1 trailing bytes after the record".to_owned()));

@@ -31,7 +31,7 @@ pub fn attendant() -> Site {
     site
 }
 
-/// The system prompt with which the caller's IVR prompt starts.
+/// The system announcement that starts the caller's current IVR prompt.
 pub fn notice(world: &World, call: CallId) -> Option<Announcement> {
     let row = world.row(call);
     let SpokenPart::Announcement(_, notice) = row.ivr()?.text.as_ref()?.parts.first()? else {

@@ -1,5 +1,5 @@
-//! A caller types or speaks for the exchange, and the node that serves the call dies. Whatever kind of step the
-//! caller is at, the next node puts the same question again, and keeps what was typed and said so far.
+//! Failover during DTMF input or recording. For every kind of step, the new owner replays the prompt and keeps the
+//! input collected so far.
 
 use strowger_model::call::reconcile::Audio;
 use strowger_model::command::Observation;
@@ -19,7 +19,7 @@ use crate::pbx::consult::dials;
 use crate::pbx::transfer::hangs_up;
 use crate::site::site;
 
-/// The menu at 5000, flows with one step each behind it, a mailbox for 1002, and questions after the talk.
+/// A menu at 5000, single-step flows on the following numbers, a mailbox for 1002, and a post-call survey.
 fn house() -> Site {
     let mut site = site();
     let menu = MenuSpec { prompt: sound(10), ..MenuSpec::default() };
@@ -65,7 +65,7 @@ fn house() -> Site {
     site
 }
 
-/// The sound that the caller hears. Before an answer that is none.
+/// The audio played to the caller; silence until the call is answered.
 fn heard(world: &World, call: CallId) -> Audio {
     let seen = world.seen.get(&call);
     let caller = seen.and_then(|seen| seen.legs.get(&world.caller_leg(call)));
@@ -83,7 +83,7 @@ fn leaves_message(world: &mut World) -> CallId {
     call
 }
 
-/// The caller has said something in the flow, and two nodes have it.
+/// Returns a call whose spoken answer has been recorded and replicated.
 fn has_spoken(world: &mut World) -> CallId {
     let call = world.call("+4930555", "5004");
     passes(world, call);
@@ -101,7 +101,7 @@ fn has_spoken(world: &mut World) -> CallId {
     call
 }
 
-/// A step, and how a caller comes there.
+/// A step's label, and a function that takes a new call to that step.
 type Way = (&'static str, fn(&mut World) -> CallId);
 
 const STEPS: &[Way] = &[
@@ -133,7 +133,7 @@ const STEPS: &[Way] = &[
         world.leaves(message);
         crate::voicemail::mailbox::screen(world, false);
         let call = world.call("1002", "*97");
-        // The number of messages, the caller's number, and the message.
+        // Skip the message count, the caller ID and the message itself.
         for _ in 0..3 {
             passes(world, call);
         }
@@ -173,7 +173,7 @@ fn every_kind_of_step_is_asked_again_by_the_next_node() {
         world.reconcile();
         let after = world.row(call);
         assert_ne!(after.owner, before.0.owner, "{step}");
-        // The same question with the same number, and everything that was typed and said.
+        // Same prompt and prompt number, with all digits and recordings preserved.
         assert_eq!(after.stage, before.0.stage, "{step}");
         assert_eq!(heard(&world, call), before.1, "{step}");
         let again = world.seen[&call].tape.clone();

@@ -1,5 +1,4 @@
-//! Flows that look something up while the caller waits: where answers lead, what is kept of them, and
-//! what happens when the node dies that asked.
+//! Lookup steps in flows: routing on the result, which fields are retained, and failover during a lookup.
 
 use std::collections::BTreeMap;
 
@@ -42,7 +41,7 @@ fn if_sent() -> FlowStep {
     FlowStep::When { name: "state".to_owned(), is: "sent".to_owned(), go: IvrTarget::To(queue("support")) }
 }
 
-/// The flow `order` at 5001 asks for an order and looks it up; `known` at 5002 looks up who calls.
+/// The flow `order` at 5001 collects an order number and looks it up; `known` at 5002 looks up the caller ID.
 fn house() -> Site {
     let mut site = site();
     site.look_ups.insert("orders".into(), orders("crm"));
@@ -70,7 +69,7 @@ fn found(state: &str) -> MenuAnswer {
     MenuAnswer::Found(BTreeMap::from(fields))
 }
 
-/// The question asked for the call, with the number by which an answer names it.
+/// The call's pending lookup request, and the prompt number that its answer must carry.
 fn asked(world: &World, call: CallId) -> (LookupRequest, u32) {
     let row = world.row(call);
     let guided = row.ivr().expect("the caller is in a flow");
@@ -138,7 +137,7 @@ fn only_wanted_values_stay_with_the_call() {
     let values = values.expect("the second look-up is under way");
     assert!(!values.contains_key("password"), "{values:?}");
     assert_eq!(asked(&world, call).0.key, "lost");
-    // An answer without a value takes that of the key before away.
+    // A result that lacks a field clears the value from the previous lookup.
     let (_, prompt) = asked(&world, call);
     answers(&mut world, call, prompt, MenuAnswer::Found(BTreeMap::new()));
     assert_eq!(place(&world, call), "extension 1001");

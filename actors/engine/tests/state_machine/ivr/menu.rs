@@ -1,4 +1,4 @@
-//! Menus and flows: where keys lead, what is kept when a node dies, and ways that would never end.
+//! Menus and flows: DTMF routing, failover and routing loops.
 
 use strowger_model::call::reconcile::Audio;
 use strowger_model::call::{Cause, Disposition, LegRole};
@@ -18,7 +18,7 @@ use crate::harness::World;
 use crate::pbx::transfer::{hears, refer, talk};
 use crate::site::site;
 
-// Prompts, by the first byte of their sound.
+// Prompts, identified by the first byte of their blob ID.
 const MENU: u8 = 10;
 const HELLO: u8 = 20;
 const ORDER: u8 = 21;
@@ -97,7 +97,7 @@ pub fn world(site: Site) -> World {
     world
 }
 
-/// The prompt that the caller hears, as the row and the owner say.
+/// The prompt being played. Asserts that the row and the owner agree on it.
 fn heard(world: &World, call: CallId) -> u8 {
     let row = world.row(call);
     let (guided, caller) = (row.ivr(), row.caller());
@@ -108,7 +108,6 @@ fn heard(world: &World, call: CallId) -> u8 {
     guided.sound.0[0]
 }
 
-/// The caller answers a prompt.
 pub fn answers(world: &mut World, call: CallId, prompt: u32, answer: MenuAnswer) {
     let leg = world.row(call).caller().expect("there is a caller").id;
     let answered = Observation::MenuAnswered { leg, prompt, answer };
@@ -116,7 +115,7 @@ pub fn answers(world: &mut World, call: CallId, prompt: u32, answer: MenuAnswer)
     world.run();
 }
 
-/// The caller presses these keys and waits.
+/// Enters DTMF digits, then lets the inter-digit timeout expire if needed.
 pub fn types(world: &mut World, call: CallId, keys: &str) {
     let expects = world.state(|state| state.expected_input(&state.calls[&call]));
     let expects = expects.expect("the caller is in a menu or flow");
@@ -133,7 +132,7 @@ pub fn types(world: &mut World, call: CallId, keys: &str) {
     }
 }
 
-/// The queue or extension where the call is.
+/// The queue or extension that the call has reached.
 pub fn place(world: &World, call: CallId) -> String {
     let row = world.row(call);
     match (&row.visit, row.legs.last().map(|leg| &leg.role)) {
@@ -143,7 +142,7 @@ pub fn place(world: &World, call: CallId) -> String {
     }
 }
 
-/// Each row: the number, what the caller presses at each prompt, and where the call is then.
+/// Dialled number, digits entered at each prompt, expected destination.
 const WAYS: &[(&str, &[&str], &str)] = &[
     ("5000", &["1"], "queue support"),
     ("5000", &["2"], "extension 1002"),
@@ -200,7 +199,7 @@ fn another_node_asks_again_and_keeps_earlier_digits() {
     assert_eq!(visit.script.to_string(), "flow:order");
     assert_eq!(visit.keys, ["1234"]);
     assert!(visit.to.is_some());
-    // A secret code stands neither in the record, nor in events, nor in the log.
+    // The secret code must not appear in the CDR, the events or the log.
     let told = format!("{cdr:?} {:?}", world.events());
     assert!(!told.contains(SECRET));
     assert!(!is_logged(&world, begin, SECRET));
@@ -229,12 +228,12 @@ fn digits_of_half_an_answer_outlive_the_node() {
     assert_eq!(typed(&world).as_deref(), Some("12"));
     types(&mut world, call, "1234");
     assert_eq!(heard(&world, call), CODE);
-    // It comes late, and belongs to the question before.
+    // A late report for the previous prompt is ignored.
     world.observe(call, vec![half]);
     assert_eq!(typed(&world).as_deref(), Some(""));
 }
 
-/// True if a command has these digits, from this entry on.
+/// Whether any command logged from `log_start` onwards contains `digits`.
 fn is_logged(world: &World, begin: usize, digits: &str) -> bool {
     let mut since = world.log[begin..].iter().flat_map(|(_, batch)| batch);
     since.any(|proposal| {
@@ -323,7 +322,7 @@ fn callers_who_leave_or_are_let_go_have_a_record() {
     assert_eq!((count("call.menu"), count("call.menu_answered")), (2, 1));
 }
 
-/// The house, where further numbers lead to the menu in other ways.
+/// Adds after-hours, unstaffed-queue and ring-group routes to the menu.
 fn house_with_ways() -> Site {
     let mut site = house();
     site.hours.insert("office".into(), Default::default());
@@ -362,7 +361,7 @@ fn hours_queues_groups_and_forwards_lead_to_menus() {
     }
 }
 
-/// The house, where the key 4 of the menu leads to sales, and sales leads back to the menu.
+/// Routes menu digit 4 to the sales queue; `change` routes the queue back to the menu.
 fn house_with_a_circle(change: impl FnOnce(&mut Site)) -> World {
     let mut site = house();
     let main = site.menus.get_mut(&MenuName::from("main"));
@@ -381,7 +380,7 @@ fn callers_are_asked_anew_each_time_a_queue_leads_back() {
     let call = world.call("+4930555", "5000");
     let mut before = 0;
     for _ in 0..limits::PROMPTS_PER_CALL {
-        // The owner tells the prompts of a call apart by their numbers alone.
+        // The owner distinguishes a call's prompts only by their numbers.
         let prompt = world.row(call).ivr().map(|guided| guided.run.prompt);
         assert!(prompt > Some(before), "{prompt:?} after {before}");
         before = prompt.unwrap_or_default();
@@ -440,7 +439,7 @@ fn call_that_would_go_in_circles_ends() {
     world.invite_at(1, "1001", "5002");
     world.run();
     assert_eq!(world.state(|state| state.calls.keys().count()), 0);
-    // A machine may press the same key for ever.
+    // An automated caller could press the same digit forever.
     let call = world.call("+4930555", "5000");
     for _ in 0..limits::PROMPTS_PER_CALL {
         types(&mut world, call, "9");

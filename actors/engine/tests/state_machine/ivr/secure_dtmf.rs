@@ -1,4 +1,4 @@
-//! An agent asks for secret digits in the middle of a talk, and learns only whether they were right.
+//! Secure DTMF capture: an agent requests digits mid-call and learns only whether they were valid.
 
 use strowger_model::call::Disposition;
 use strowger_model::call::reconcile::Audio;
@@ -16,12 +16,12 @@ use crate::harness::{World, held, refusal, site};
 use crate::pbx::consult::dials;
 use crate::pbx::transfer::{hangs_up, hears, phones, talk};
 
-/// The code with which phones ask for the number of a card.
+/// The feature code that starts card number capture.
 pub const CODE: &str = "*6";
 
 const QUESTION: BlobId = BlobId([60; 32]);
 
-/// The last digit follows from the others.
+/// The last digit is a Luhn check digit.
 const RIGHT: &str = "79927398713";
 const WRONG: &str = "79927398710";
 
@@ -36,12 +36,12 @@ fn card() -> SecureDtmfSpec {
     }
 }
 
-/// Agents can ask for the number of a card.
+/// Enables card number capture.
 pub fn add_card(site: &mut Site) {
     site.workplace.secrets.insert("card".to_string(), card());
 }
 
-/// One of the phones in a call dials the code.
+/// Dials the feature code from one of the call's legs.
 pub fn asks(world: &mut World, call: CallId, leg: u8) {
     let legs = world.row(call).legs;
     if let Some(leg) = legs.get(usize::from(leg) % legs.len().max(1)) {
@@ -50,7 +50,7 @@ pub fn asks(world: &mut World, call: CallId, leg: u8) {
     }
 }
 
-/// Amy talks with a caller, and that is recorded: the call, and the legs of the two.
+/// Sets up a recorded call between a caller and Amy. Returns the call, the caller's leg and Amy's leg.
 fn served(spec: SecureDtmfSpec) -> (World, CallId, LegId, LegId) {
     let mut site = site();
     site.workplace.secrets.insert("card".to_string(), spec);
@@ -74,7 +74,6 @@ fn by_command(call: CallId, secret: Option<&str>) -> Action {
     Action::AskForSecret { call, secret: secret.map(str::to_string), agent: Some(AgentId::from("amy")) }
 }
 
-/// The party that is asked gives this answer.
 fn answers(world: &mut World, call: CallId, answer: MenuAnswer) {
     let row = world.row(call);
     let (prompt, _) = row.prompt().expect("somebody is asked");
@@ -83,7 +82,7 @@ fn answers(world: &mut World, call: CallId, answer: MenuAnswer) {
     world.run();
 }
 
-/// The judgement about digits that the party types.
+/// Validates `digits` against the active capture.
 fn judged(world: &World, call: CallId, digits: &str) -> SecretVerdict {
     let expects = world.state(|state| state.expected_input(&state.calls[&call]));
     match expects {
@@ -154,7 +153,7 @@ fn a_place_that_knows_the_customer_is_asked() {
     let (mut world, call, _, amy) = served(spec);
     for (answer, outcome) in [
         (MenuAnswer::Code { is_right: true }, SecureDtmfOutcome::Valid),
-        // Another attempt would have no answer either.
+        // No retry, since the lookup would time out again.
         (MenuAnswer::Unchecked, SecureDtmfOutcome::Unchecked),
     ] {
         dials(&mut world, call, amy, CODE);
@@ -173,7 +172,6 @@ fn a_place_that_knows_the_customer_is_asked() {
     }
 }
 
-/// The outcomes of the questions of a call.
 fn outcomes(summary: &WrapUpSummary) -> Vec<SecureDtmfOutcome> {
     summary.secrets.iter().map(|one| one.outcome).collect()
 }
@@ -203,7 +201,7 @@ fn the_question_ends_when_it_is_taken_back_or_a_party_leaves() {
             continue;
         }
         assert_eq!(hears(&world, call, caller), Audio::Bridge(amy), "{way}");
-        // Digits on their way answer nothing any more.
+        // Digits still in flight are ignored.
         let late = Observation::MenuAnswered {
             leg: caller,
             prompt: prompt.expect("the caller was asked").0,
@@ -236,7 +234,7 @@ fn only_people_of_the_house_ask_for_secret_digits() {
     dials(&mut world, call, amy, CODE);
     let reply = world.act(by_command(call, None));
     assert!(matches!(refusal(&reply), Rejection::Conflict(_)), "once");
-    // Without such digits in the site, the keys mean nothing.
+    // The feature code is ignored unless the site configures a capture.
     let mut world = phones();
     let (call, _, called) = talk(&mut world, "1001", "1002");
     dials(&mut world, call, called, CODE);
@@ -255,7 +253,7 @@ fn the_result_is_told_by_a_tone_that_ends() {
         prompt: row.prompt().expect("the caller is asked").0,
         answer: MenuAnswer::Code { is_right: true },
     };
-    // The owner does not report that the tone was heard.
+    // The owner never reports the end of the tone.
     world.observe(call, vec![answered]);
     assert_eq!(world.word(call), "held");
     world.now += limits::SECRET_TOLD_MS;
@@ -284,7 +282,7 @@ fn a_hold_that_begins_meanwhile_counts_afterwards() {
     world.observe(call, vec![held(amy, true)]);
     world.run();
     types(&mut world, call, RIGHT);
-    // Amy's phone hears no tone.
+    // No tone is played to Amy's phone, so wait for the timeout.
     world.advance(limits::SECRET_TOLD_MS);
     let row = world.row(call);
     assert_eq!(row.secure_dtmf_requester(), None, "the talk goes on");

@@ -1,4 +1,4 @@
-//! Flows that record what a caller says: where it goes, and what becomes of callers who say nothing.
+//! Record steps in flows: where the recording is stored, and how silent callers are handled.
 
 use strowger_model::acd::callback::CallbackRow;
 use strowger_model::call::reconcile::Audio;
@@ -36,7 +36,7 @@ pub fn record(owner: Option<RecordingOwner>) -> RecordStep {
     }
 }
 
-/// At 5001 callers say something, and go on to the queue `support`, which has a mailbox.
+/// The flow at 5001 records the caller, then routes to the queue `support`, which has a mailbox.
 fn house(step: RecordStep) -> Site {
     let mut site = site();
     let leave = FlowStep::Go(IvrTarget::To(queue("support")));
@@ -66,14 +66,14 @@ fn press(world: &mut World, call: CallId, key: char) {
     answers(world, call, MenuAnswer::Key(key));
 }
 
-/// The caller speaks for so long behind the question, and presses #.
+/// Lets the prompt finish, records for `ms`, then presses #.
 fn speaks(world: &mut World, call: CallId, ms: u64) {
     answers(world, call, MenuAnswer::Silence);
     world.advance(ms);
     press(world, call, '#');
 }
 
-/// The nodes have the sound, and know whether there is a voice in it.
+/// Reports the recording as replicated, with the result of silence detection.
 fn kept(world: &mut World, call: CallId, is_silent: bool) -> RecordingId {
     let saves = world.row(call).replicating_recording().expect("it is to be saved");
     let kept =
@@ -106,7 +106,7 @@ fn words_of_a_caller_are_recorded_and_the_flow_goes_on() {
     let tape = world.seen[&call].tape.clone().expect("it is recorded");
     assert_eq!(tape.silence_ms, Some(4_000));
     world.advance(3_000);
-    // Another key than # does not end it.
+    // Only # ends the recording.
     press(&mut world, call, '5');
     assert_eq!(world.row(call).caller_recording().map(|spoken| spoken.recording), Some(tape.recording));
     press(&mut world, call, '#');
@@ -134,7 +134,7 @@ fn callers_who_say_nothing_are_asked_again_and_led_on() {
     speaks(&mut world, call, 4_000);
     kept(&mut world, call, true);
     assert!(matches!(heard(&world, call), Audio::MenuPrompt(..)));
-    // This is too short for a word.
+    // Too short to count as an answer.
     speaks(&mut world, call, limits::SPOKEN_MS_MIN - 1);
     assert_eq!(place(&world, call), "extension 1001");
     assert!(recordings(&world).is_empty());
@@ -183,7 +183,7 @@ fn a_caller_who_speaks_anew_and_says_nothing_leaves_no_answer() {
     assert!(recordings(&world).is_empty());
 }
 
-/// At 5001 callers leave a message for `support`, and go on to this queue.
+/// The flow at 5001 records a voicemail for `support`, then routes to the queue `next`.
 fn leaves_word_for_support(next: &str) -> Site {
     let mut site = house(record(Some(RecordingOwner::Mailbox("support".into()))));
     let flow = site.flows.get_mut(&FlowName::from("complaint"));
@@ -216,7 +216,7 @@ fn an_agent_hears_the_message_of_a_caller_who_was_served() {
         world.observe(offer, vec![Observation::Confirmed { leg }]);
         world.run();
         assert_eq!(messages(&world), 0);
-        // A caller who has talked only with an agent of another queue is dialled.
+        // The caller is called back if only another queue's agent served them.
         let is_over = world.state(|state| state.callbacks.is_empty());
         assert_eq!(is_over, next == "support", "{next}");
     }

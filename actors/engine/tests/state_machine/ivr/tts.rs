@@ -1,4 +1,4 @@
-//! Texts with values: each caller hears the own ones, and another node says the same.
+//! TTS templates: each caller hears their own values, also after failover.
 
 use strowger_model::call::Disposition;
 use strowger_model::call::reconcile::Audio;
@@ -34,7 +34,7 @@ fn text() -> TextSpec {
     }
 }
 
-/// At 5001 callers type their order, and hear it.
+/// The flow at 5001 collects an order number and reads it back.
 fn house() -> Site {
     let mut site = site();
     let prompt = |byte: u8, text: Option<TextSpec>| Prompt { sound: BlobId([byte; 32]), file: String::new(), text };
@@ -60,7 +60,7 @@ fn house() -> Site {
     site
 }
 
-/// The text that the caller hears, with the number of the prompt.
+/// The text being played to the caller, and its prompt number.
 fn said(world: &World, call: CallId) -> (Vec<SpokenPart>, u32) {
     let caller = world.row(call).caller().expect("there is a caller").id;
     match hears(world, call, caller) {
@@ -78,7 +78,7 @@ fn caller_hears_what_was_typed_also_from_another_node() {
     let answered = Observation::MenuAnswered { leg, prompt: 1, answer };
     world.observe(call, vec![answered]);
     world.run();
-    // Nothing stands for the gift, which no step has set.
+    // No step sets `gift`, so it is omitted.
     let parts = vec![SpokenPart::Sound(BEFORE), SpokenPart::Value(ValueKind::Digits, "0815".to_string())];
     assert_eq!(said(&world, call), (parts.clone(), 2));
     let owner = world.row(call).owner;

@@ -1,4 +1,4 @@
-//! The log: repeated requests, restarts and determinism.
+//! The log: request deduplication, restarts and determinism.
 
 use strowger_engine::ExchangeMachine;
 use strowger_model::call::Cause;
@@ -22,7 +22,7 @@ fn proposal(request: RequestId, command: &Command) -> Proposal {
     Proposal { request, command: encode_command(command) }
 }
 
-/// A call into the queue, as the node with the first address would propose it.
+/// A queue call's arrival, as proposed by the holder of the first service address.
 fn arrival(world: &World) -> Command {
     let at = crate::harness::address(1);
     let row = world.state(|state| state.addresses[&at].clone());
@@ -154,7 +154,7 @@ fn a_node_is_woken_for_calls_that_are_or_were_its_own() {
         }
         Copy { machine, state, rows: MemRows::default(), wakes }
     };
-    // The entries after which a node looks at the call.
+    // Indexes of the entries that wake a node for the call.
     let woken = |node: Option<u64>| -> Vec<u64> {
         let mut copy = copy_of(node);
         let looks = |(meta, batch): &(EntryMeta, Vec<Proposal>)| {
@@ -172,7 +172,7 @@ fn a_node_is_woken_for_calls_that_are_or_were_its_own() {
     let third = 1 + 2 + 3 - owner - heir;
     assert_eq!(woken(Some(third)), later, "it cannot tell whose it was");
 
-    // The wake-ups that a node gets before the rows of their entry are written.
+    // Wake-ups delivered to a node before their entry's rows are written.
     let early = |node: u64| -> Vec<(u64, Wake)> {
         let mut copy = copy_of(Some(node));
         let before_writing = |(meta, batch): &(EntryMeta, Vec<Proposal>)| {
@@ -202,7 +202,7 @@ fn told_late(world: &mut World) {
     world.run();
 }
 
-/// A short day: calls between phones, a queue, a node that dies, an expiry.
+/// A short workload: internal calls, a queue, a node failure and an expiry.
 pub fn short_day() -> World {
     let mut world = World::at_work(&["amy", "bob", "eve"]);
     world.phones.insert("sip:1003@desk".into(), Phone::Answers);
@@ -255,7 +255,7 @@ fn a_restart_anywhere_in_the_log_changes_nothing() {
         let expected = going_on.apply(*meta, batch);
         let restarted = Copy::restored(&going_on.rows);
         assert_eq!(restarted.words(), going_on.words(), "after {}", meta.index);
-        // From here on the restarted copy carries the log.
+        // Continue the log on the restarted replica.
         going_on = restarted;
         let _ = expected;
     }
@@ -283,7 +283,7 @@ fn old_events_go_and_a_busy_hour_does_not_hold_them() {
         let agent = "eve".into();
         world.act(Action::SignOut { agent });
     };
-    // Two events each round, more than one removal takes away.
+    // Two events per round, exceeding one pruning batch in total.
     let rounds = limits::EVENTS_PRUNED_PER_TICK / 2 + 50;
     world.in_bulk(|world| {
         for _ in 0..rounds {

@@ -1,4 +1,4 @@
-//! A step that panics leaves nothing but its quarantine, and the rest of its entry is applied.
+//! Panic isolation: a panicking step is rolled back and quarantined, and the rest of its entry is applied.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
@@ -31,7 +31,7 @@ fn poison(copy: &mut Copy, panics: impl Fn(&Step) -> bool + Send + Sync + 'stati
     count
 }
 
-/// A step of this kind succeeds, but makes the final write of its entry panic.
+/// Lets a step of this kind succeed, then panics in the final write of its entry.
 fn poison_finish(copy: &mut Copy, kind: &'static str) {
     let has_run = AtomicBool::new(false);
     poison(copy, move |step| {

@@ -1,9 +1,9 @@
-//! Random days of a contact centre. After every entry the state's own invariants hold (the harness
-//! checks them), and records and figures add up. A restart anywhere gives an equal state. Lost and repeated
-//! wake-ups leave no trace once the owners have looked again.
+//! Property tests over random contact centre workloads. After every entry the state invariants hold (the harness checks
+//! them), and CDRs agree with the statistics. A restart at any point yields the same state. Lost and duplicated
+//! wake-ups have no effect once the owners have reconciled.
 //!
-//! A failing day is printed step by step and kept by proptest for the next run;
-//! `PROPTEST_CASES` makes the run longer.
+//! Proptest prints a failing case step by step and persists it for the next run; `PROPTEST_CASES` sets the number of
+//! cases.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +32,7 @@ use crate::harness::{BEGIN, Phone, World, address, answered, ended, held, site};
 use crate::rows::Copy;
 use crate::statistics::sums::check;
 
-/// A random event. Its numbers pick among the calls, legs and agents that exist.
+/// A random event. Its numeric fields index into the existing calls, legs and agents.
 #[derive(Clone, Debug)]
 enum Step {
     Call {
@@ -56,32 +56,31 @@ enum Step {
         leg: u8,
         held: bool,
     },
-    /// A party passes the other one on.
+    /// Blind transfer.
     Refer {
         call: u8,
         leg: u8,
         to: u8,
     },
-    /// A party connects those it talks with in two calls.
+    /// Attended transfer between two calls of the same party.
     Join {
         party: u8,
     },
-    /// A party takes the place of its leg at another phone.
+    /// A party replaces its leg from another phone (INVITE with Replaces).
     Replace {
         party: u8,
     },
-    /// The caller has heard a tone or prompt to its end.
+    /// A tone or prompt finishes playing to the caller.
     Confirm {
         call: u8,
     },
     Hangup {
         call: u8,
     },
-    /// The caller takes a callback, or chooses in a menu.
+    /// The caller presses a digit, to request a callback or select a menu option.
     Key {
         call: u8,
     },
-    /// A callback is cancelled.
     Withdraw {
         callback: u8,
     },
@@ -107,7 +106,7 @@ enum Step {
         node: u8,
         on: bool,
     },
-    /// An address turns out not to be one of a node's machine.
+    /// A node turns out to be unable to host a service address.
     Bar {
         node: u8,
         at: u8,
@@ -115,10 +114,10 @@ enum Step {
     Site {
         wrap_ms: u64,
         without: u8,
-        /// Calls of a dead node go to addresses of others.
+        /// Fail over by re-INVITE, moving calls to the addresses of other nodes.
         leaves: bool,
     },
-    /// Hours are opened or closed by hand, or follow the site.
+    /// Overrides the business hours, or clears the override.
     Hours {
         open: Option<bool>,
         ms: u64,
@@ -126,12 +125,12 @@ enum Step {
     Pass {
         ms: u64,
     },
-    /// A program dials for an extension.
+    /// Click-to-call through the API.
     Dial {
         extension: u8,
         to: u8,
     },
-    /// A program calls a customer first, for this destination.
+    /// The API dials a customer first, then connects this destination.
     CustomerFirst {
         to: u8,
     },
@@ -139,18 +138,18 @@ enum Step {
         call: u8,
         to: u8,
     },
-    /// Somebody is added to a talk: the party that is asked, or one who is called.
+    /// Conferences in the consulted party or a newly dialled one.
     Add {
         call: u8,
         to: u8,
     },
-    /// A supervisor listens to a talk, or takes part in another way.
+    /// A supervisor monitors a call in one of the monitor modes.
     Listen {
         call: u8,
         at: u8,
         mode: u8,
     },
-    /// An extension forwards its calls, or does not want to be disturbed.
+    /// An extension sets call forwarding or DND.
     Forward {
         extension: u8,
         when: u8,
@@ -160,7 +159,7 @@ enum Step {
     LateTick {
         ms: u64,
     },
-    /// The owners look at the calls that were woken.
+    /// The owners reconcile the woken calls.
     Owners,
 }
 
@@ -223,7 +222,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// A contact centre at work: phones registered, two agents signed in.
+/// A contact centre with registered phones and two signed-in agents.
 fn centre() -> World {
     let mut world = World::at_work(&["amy", "bob"]);
     put_in_force(&mut world, busy_site());
@@ -232,7 +231,7 @@ fn centre() -> World {
     world
 }
 
-/// A parking lot, night mode, and a moderated room that is recorded.
+/// A parking lot, night mode, and a moderated, recorded conference room.
 fn add_office_features(site: &mut Site) {
     let slot = ParkSpec { lot: Some("700".into()), announce_call: true, ..ParkSpec::default() };
     site.parking.insert("702".into(), slot);
@@ -249,7 +248,7 @@ fn add_office_features(site: &mut Site) {
     site.rooms.insert("7001".into(), room);
 }
 
-/// The usual site; sales rings agents first for callbacks, in hours that come and go.
+/// Extends the default site. Sales callbacks ring the agent first, and only during business hours.
 fn busy_site() -> Site {
     let mut site = site();
     crate::ivr::secure_dtmf::add_card(&mut site);
@@ -305,7 +304,7 @@ fn busy_site() -> Site {
     site
 }
 
-/// A menu at 5000, a flow at 5001 that leads to it while the office is closed, and a mailbox at 5002.
+/// A menu at 5000, a flow at 5001 that routes to it after hours, and a mailbox at 5002.
 fn add_menus(site: &mut Site) {
     let menu = Target::Script(Script::Menu("main".into()));
     let flow = Target::Script(Script::Flow("office".into()));
@@ -338,7 +337,7 @@ fn add_menus(site: &mut Site) {
     }
 }
 
-/// The answer of a party to the prompt that it hears, or else what the caller of another call does.
+/// Answers the call's active prompt, or returns `fallback` if there is none.
 fn by_caller(world: &World, call: CallId, answer: MenuAnswer, other: Observation) -> Observation {
     let row = world.row(call);
     match (row.prompt(), row.prompted_leg()) {
@@ -392,7 +391,7 @@ fn incarnation(world: &World, node: u8) -> Option<(u64, bool)> {
     world.state(|state| state.nodes.get(&node).map(|row| (row.incarnation, row.up)))
 }
 
-/// Carries out one step. Steps that make no sense now are left out.
+/// Executes one step, skipping it if it does not apply to the current state.
 fn play(world: &mut World, step: &Step) {
     match *step {
         Step::Call { at, from, to } => {
@@ -408,11 +407,11 @@ fn play(world: &mut World, step: &Step) {
             report(world, call, leg, LegPhase::Up, |leg| held(leg, on));
         }
         Step::Refer { call, leg, to } => {
-            // One call enters a queue once in a moment.
+            // A call must not enter a queue twice in the same millisecond.
             world.advance(1);
             let request = u32::try_from(world.index).unwrap_or(u32::MAX);
             if let Some(call) = live_call(world, call).filter(|_| request.is_multiple_of(3)) {
-                // With the keys of the phone.
+                // Use a DTMF feature code instead of REFER.
                 return match to % 4 {
                     0 => crate::ivr::secure_dtmf::asks(world, call, leg),
                     _ => crate::pbx::consult::asks(world, call, leg, DIALLED[usize::from(to)]),
@@ -624,7 +623,7 @@ fn agent_action(name: &str, what: u8) -> Action {
     }
 }
 
-/// A node comes or goes. The last one stays up, since no node would be left to report anything.
+/// Brings a node up or down. The last one stays up, since no node would be left to report anything.
 fn node_turns(world: &mut World, node: u8, up: bool) {
     let others = (1..=3).filter(|other| *other != node);
     let others_up = others.filter_map(|other| incarnation(world, other)).any(|(_, up)| up);
@@ -638,10 +637,10 @@ fn node_turns(world: &mut World, node: u8, up: bool) {
     }
 }
 
-/// Ends all calls that are left and gives the owners time.
+/// Hangs up all remaining calls and lets the owners finish.
 fn close_down(world: &mut World) {
     world.reconcile();
-    // While agents are at work callbacks go on dialling.
+    // Callbacks keep dialling while agents are signed in.
     for agent in AGENTS {
         world.act(Action::SignOut { agent: AgentId::from(agent) });
     }
@@ -653,7 +652,7 @@ fn close_down(world: &mut World) {
     world.advance(60_000);
 }
 
-/// The passages in which two texts differ first. The whole texts would fill pages.
+/// Excerpts around the first difference, since the full texts run to pages.
 fn difference(one: &str, other: &str) -> Option<[String; 2]> {
     (one != other).then(|| {
         let pairs = one.chars().zip(other.chars());
@@ -699,7 +698,7 @@ proptest! {
     fn every_day_keeps_the_invariants(steps in prop::collection::vec(step(), 1..80)) {
         let mut world = centre();
         for one in &steps {
-            // The check tells two stays of a call in a queue apart by the time at which they began.
+            // The check distinguishes a call's queue entries by their start time.
             world.now += 1;
             play(&mut world, one);
             check(&world);
@@ -743,8 +742,8 @@ proptest! {
     }
 }
 
-/// Plays a day in which the owners come to rest after each step, wake-ups being kept
-/// (0), lost (1) or repeated (2), and says how it ended.
+/// Runs the steps, reconciling after each, and returns a summary of the final state. `faults` says whether each step's
+/// wake-ups are delivered (0), lost (1) or duplicated (2).
 fn day(steps: &[Step], faults: &[u8]) -> String {
     let mut world = centre();
     for (n, one) in steps.iter().enumerate() {

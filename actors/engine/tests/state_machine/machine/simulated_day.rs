@@ -1,5 +1,4 @@
-//! A random day of a contact centre: callers come, are offered and talk, and agents wrap up, all
-//! after random times. Everything is drawn from one seed.
+//! Discrete-event simulation of a contact centre, with random arrival, ring and talk times drawn from a single seed.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
@@ -11,7 +10,7 @@ use strowger_model::site::{NumberSpec, QueueSpec, Site, Strategy, Target};
 
 use crate::harness::{World, agent_spec, site};
 
-/// Numbers drawn from a seed (splitmix64).
+/// Seeded PRNG (splitmix64).
 pub struct Chance(u64);
 
 impl Chance {
@@ -27,12 +26,12 @@ impl Chance {
         z ^ (z >> 31)
     }
 
-    /// Above 0, up to 1.
+    /// Uniform in (0, 1].
     fn unit(&mut self) -> f64 {
         ((self.next() >> 11) + 1) as f64 / (1u64 << 53) as f64
     }
 
-    /// A time with this spread, ms.
+    /// Samples a duration, in ms.
     pub fn time(&mut self, spread: Spread) -> u64 {
         let ms = match spread {
             Spread::Constant(mean) => mean,
@@ -48,55 +47,54 @@ impl Chance {
     }
 }
 
-/// How times scatter about a mean, ms.
+/// A distribution of durations, given by its mean in ms.
 #[derive(Clone, Copy, Debug)]
 pub enum Spread {
     Constant(f64),
     Exponential(f64),
-    /// With the standard deviation as a part of the mean.
+    /// Mean and coefficient of variation.
     Lognormal(f64, f64),
 }
 
-/// An event that is due.
+/// A scheduled event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Event {
     Arrival(usize),
     Answer(CallId, LegId),
-    /// The caller hangs up: tired of waiting, or after the talk.
+    /// The caller abandons, or hangs up after the conversation.
     End(CallId),
 }
 
-/// A queue of the rehearsal.
+/// Configuration and traffic of a simulated queue.
 #[derive(Clone, Copy, Debug)]
 pub struct Line {
     pub strategy: Strategy,
-    /// Pause between two callers.
+    /// Inter-arrival time.
     pub arrivals: Spread,
     pub talk: Spread,
     pub wrap_s: u64,
-    /// How long callers wait before they give up; for ever when `None`.
+    /// How long callers wait before abandoning; unlimited if `None`.
     pub patience: Option<Spread>,
 }
 
-/// The queues that each agent serves, by number.
+/// For each agent, the indexes of the queues served.
 pub type Staff<'s> = &'s [&'s [usize]];
 
-/// A call of the rehearsal.
 #[derive(Clone, Debug)]
 pub struct Told {
     pub queue: usize,
     pub entered: u64,
-    /// Place at the entry.
+    /// Queue position on entry.
     pub place: u64,
-    /// The wait estimated at the entry, ms.
+    /// Estimated wait on entry.
     pub expected_ms: Option<u64>,
-    /// The true wait of a caller who was served, ms.
+    /// Actual wait, if the call was answered.
     pub waited_ms: Option<u64>,
     /// The agent who answered.
     pub agent: Option<AgentId>,
 }
 
-/// The world and its diary.
+/// A `World` driven by an event queue.
 pub struct Rehearsal {
     pub world: World,
     pub chance: Chance,
@@ -105,7 +103,7 @@ pub struct Rehearsal {
     due: BinaryHeap<Reverse<(u64, u64, Event)>>,
     number: u64,
     scheduled: BTreeSet<LegId>,
-    /// Calls that are not over, in the order they came.
+    /// Live calls, in arrival order.
     pub live: BTreeSet<CallId>,
     pub calls: BTreeMap<CallId, Told>,
 }
@@ -143,7 +141,7 @@ pub fn rehearsal_site(lines: &[Line], staff: Staff<'_>) -> Site {
         let name = agent_name(n);
         let mut spec = agent_spec(None, &queues, true);
         spec.contact = Some(format!("sip:{name}@127.0.0.91"));
-        // Not the order of the names, so that ties by name show.
+        // Reverse of name order, to expose tie-breaking by name.
         spec.place = staff.len() as u32 - place;
         site.agents.insert(AgentId::from(name), spec);
     }
@@ -151,7 +149,7 @@ pub fn rehearsal_site(lines: &[Line], staff: Staff<'_>) -> Site {
 }
 
 impl Rehearsal {
-    /// A contact centre whose agents let the phone ring for so long before they answer.
+    /// `ring` is how long agents take to answer.
     pub fn new(seed: u64, lines: &[Line], staff: Staff<'_>, ring: Spread) -> Self {
         let mut chance = Chance::new(seed);
         let world = World::with_site_unchecked(rehearsal_site(lines, staff));
@@ -178,17 +176,17 @@ impl Rehearsal {
         self.due.push(Reverse((at, self.number, event)));
     }
 
-    /// When the next event is due, apart from the exchange's own deadlines.
+    /// Time of the next event, ignoring the engine's own deadlines.
     pub fn next_at(&self) -> u64 {
         self.due.peek().map_or(self.world.now, |Reverse((at, ..))| *at)
     }
 
-    /// Callers come in another rhythm from now on.
+    /// Changes a queue's inter-arrival distribution.
     pub fn set_arrivals(&mut self, queue: usize, arrivals: Spread) {
         self.lines[queue].arrivals = arrivals;
     }
 
-    /// Plays the next event.
+    /// Processes the next event.
     pub fn step(&mut self) {
         let Some(Reverse((at, _, event))) = self.due.pop() else {
             return;
@@ -207,7 +205,7 @@ impl Rehearsal {
         self.world.log.clear();
     }
 
-    /// Lets time pass, and looks at the calls whenever the exchange does something on the way.
+    /// Advances to `at`, polling the calls after each engine deadline.
     pub fn pass_to(&mut self, at: u64) {
         while let Some(due) = self.world.state(|state| state.next_deadline()) {
             if due.0 > at {
@@ -260,13 +258,13 @@ impl Rehearsal {
         told.waited_ms = Some(now - told.entered);
         told.agent = row.agent.clone();
         let talk = self.lines[told.queue].talk;
-        // The caller hangs up after the talk, not when patience would have ended.
+        // Replace the pending abandonment with a hangup after the talk time.
         self.due.retain(|Reverse((_, _, event))| *event != Event::End(call));
         let ends = now + self.chance.time(talk);
         self.at(ends, Event::End(call));
     }
 
-    /// New offers ring, and calls that are over are forgotten.
+    /// Schedules answers for new offers and drops ended calls.
     fn look(&mut self) {
         let live: Vec<CallId> = self.live.iter().copied().collect();
         for call in live {

@@ -1,4 +1,4 @@
-//! Conditions that nodes report about themselves.
+//! Node and cluster alarms.
 
 use strowger_model::command::{Command, Rejection, Reply};
 use strowger_model::ids::NodeId;

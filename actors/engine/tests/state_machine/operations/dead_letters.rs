@@ -1,4 +1,4 @@
-//! Deliveries that their receiver has rejected.
+//! Dead letters: deliveries rejected by their receiver.
 
 use strowger_model::command::Command;
 use strowger_model::operations::dead_letter::{DeadLetterChange, Delivery};

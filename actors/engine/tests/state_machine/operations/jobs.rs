@@ -21,7 +21,7 @@ fn integrated_site() -> Site {
     site
 }
 
-/// One call that neither receiver has got.
+/// One ended call, not yet delivered to the webhook or the CRM.
 fn backlog() -> World {
     let mut world = World::with_site_unchecked(integrated_site());
     let call = world.call("+861062345678", "4008");
@@ -29,7 +29,7 @@ fn backlog() -> World {
     world
 }
 
-/// Skips the sweeps in between.
+/// Jumps ahead by `ms`, skipping intermediate sweeps, then runs a sweep.
 fn sweep_after(world: &mut World, ms: u64) {
     world.now += ms;
     world.advance(180_000);

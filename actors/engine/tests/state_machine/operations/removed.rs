@@ -1,4 +1,4 @@
-//! Data of objects that a site change removes: out of use, retained, and restored by a rollback.
+//! Data of objects removed by a site change is deactivated, retained, and restored by a rollback.
 
 use std::collections::BTreeMap;
 
@@ -47,7 +47,7 @@ fn remove_everything(world: &mut World, site: &Site) {
 
 pub fn roll_back(world: &mut World, site: &Site, version: u64) {
     let base = world.state(|state| state.sites[&tenant()].version);
-    // The API sends the passwords of the earlier version along.
+    // The API includes the earlier version's passwords.
     let secrets = vec![("1001".into(), vec![7])];
     let site = SiteApply { site: site.clone().into(), text: String::new(), base, secrets, times: Vec::new() };
     assert_eq!(world.propose(Command::SiteRollback { site, version }), Reply::Site { version: base + 1 });

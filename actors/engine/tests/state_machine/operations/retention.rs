@@ -1,4 +1,4 @@
-//! Call records go when their days are over, the same ones on every node.
+//! CDR retention: every node prunes the same expired records.
 
 use strowger_model::acd::shift::{ShiftEntry, ShiftRow};
 use strowger_model::command::Command;
@@ -20,7 +20,7 @@ fn count(world: &World, table: Table) -> usize {
     world.copy.rows.scan(table, &[], None, usize::MAX).len()
 }
 
-/// Calls from one extension to another that is not registered: refused and recorded at once.
+/// Places calls to an unregistered extension, each of which is refused and gets a CDR immediately.
 fn refused(world: &mut World, number: usize) {
     for _ in 0..number {
         world.invite_at(1, "1001", "1003");
@@ -36,7 +36,7 @@ fn old_records_go_with_their_explanations_and_figures_stay() {
     let old = world.call("1002", "4008");
     world.agent_answers(old);
     world.leaves(old);
-    // Wrap-up counts when it is over.
+    // Wrap-up time is counted once it ends.
     world.advance(20_000);
     let figures = (world.figure("support"), count(&world, Table::Interval));
     assert_eq!(world.cdrs().len(), 1);
@@ -63,7 +63,7 @@ fn many_old_records_go_in_portions_even_across_a_restart() {
     let heap = 3 * RECORDS_PRUNED_PER_TICK + 7;
     refused(&mut world, heap);
     assert_eq!(world.cdrs().len(), heap);
-    // The clock leaps: one tick after the other finds work.
+    // After a clock jump, the backlog takes several ticks.
     world.now += 3 * DAY_MS;
     let mut left = vec![heap];
     let mut restarted = None;

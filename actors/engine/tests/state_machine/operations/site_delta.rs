@@ -1,4 +1,4 @@
-//! Site changes that are committed as deltas, and those that keep the ACD pools.
+//! Site changes committed as deltas, and changes that reuse the ACD pools.
 
 use std::sync::Arc;
 

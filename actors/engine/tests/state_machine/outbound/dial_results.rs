@@ -1,4 +1,4 @@
-//! Dial results and their retry rules, the machine mark, alternate numbers and the weekly cap.
+//! Dial results and their retry rules, the answering-machine outcome, alternate numbers and the weekly cap.
 
 use strowger_model::breaker::dial::CarrierResponse;
 use strowger_model::call::Cause;
@@ -38,7 +38,7 @@ fn add_lead(world: &mut World, campaign: &str, numbers: &[&str]) -> TaskId {
     }
 }
 
-/// The next callee's phone rings.
+/// Starts the next campaign call and lets it ring at the callee.
 fn ring(world: &mut World) -> CallId {
     let call = begun(world, "amy");
     picks_up(world, call, "1001");
@@ -47,7 +47,7 @@ fn ring(world: &mut World) -> CallId {
     call
 }
 
-/// The next call fails. Returns the number that went to the carrier.
+/// Fails the next campaign call with `cause`. Returns the number dialled.
 fn fail(world: &mut World, cause: Cause) -> String {
     let call = ring(world);
     world.ends(call, customer(world, call), cause);
@@ -213,7 +213,7 @@ fn the_weekly_cap_outlives_tasks_and_spans_campaigns_and_numbers() {
     });
     put(&mut world, profile("lee", &[NUMBERS[2]]));
     change(&mut world, TaskChange::Add(NewTask { customer: Some("lee".into()), ..wish(NUMBERS[2]) }));
-    // The agent declines, so this call is no attempt.
+    // The agent declines, so this call does not count as an attempt.
     let call = begun(&mut world, "amy");
     world.ends(call, world.leg_at(call, "sip:1001@desk"), Cause::BUSY);
     let frees_at = world.now + 7 * DAY_MS;
@@ -292,7 +292,7 @@ fn relaxing_a_cap_releases_only_its_leads() {
         });
         add_lead(&mut world, "check", &NUMBERS[..1]);
         fail(&mut world, Cause::BUSY);
-        // These fill the first step.
+        // These fill the first batch of the scan.
         for n in 0..LEADS_PER_STEP {
             let scheduled = NewTask { due: Some(TimeMs(world.now + DAY_MS)), ..wish(&format!("+86106235{n:04}")) };
             change(&mut world, TaskChange::Add(scheduled));

@@ -35,7 +35,7 @@ fn pace(world: &mut World, surplus: usize, reserved: &[&str]) -> Vec<CallId> {
     })
 }
 
-/// A campaign with a limit of 50 %, which has earned two surplus calls.
+/// A predictive campaign with a 50 % abandon limit and a budget of two surplus calls.
 fn predictive() -> World {
     predictive_with_amd(false)
 }
@@ -74,7 +74,7 @@ fn press(world: &mut World, call: CallId, digit: char) {
     world.run();
 }
 
-/// Lets the wait for an agent time out, without playing any prompt to its end.
+/// Times out the wait for an agent, leaving the abandon message playing.
 fn abandon(world: &mut World, call: CallId) {
     callee_answers(world, call);
     world.now += 1_800;

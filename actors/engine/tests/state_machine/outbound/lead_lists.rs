@@ -68,7 +68,7 @@ fn recycle(results: &str) -> ListChange {
     })
 }
 
-/// Dials all due leads, which are busy, and asserts their order.
+/// Dials every due lead, ending each call as busy, and asserts the order.
 #[track_caller]
 fn assert_dials(world: &mut World, expected: &[u32]) {
     let mut dialled = Vec::new();

@@ -1,5 +1,4 @@
-//! The phone of an agent who calls for a campaign rings first: when it picks up by itself, and what is left of a call
-//! that nobody has picked up.
+//! The agent leg of a campaign call, which rings first: auto-answer and unanswered calls.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::call::Cause;
@@ -13,7 +12,7 @@ use crate::crm::customers::{LEE, profile, put};
 use crate::harness::{World, tenant};
 use crate::outbound::tasks::{add, begun, customer, talked, world_with};
 
-/// The order to give amy the next call.
+/// The command that assigns amy the next task.
 fn next(is_paced: bool) -> Command {
     Command::Crm {
         id: String::new(),
@@ -91,7 +90,7 @@ fn phone_that_rings_for_a_campaign_answers_by_command() {
     let anew = world.leg_at(call, "sip:1001@desk");
     assert_ne!(anew, rings);
     world.answers(call, anew);
-    // Now the customer is called.
+    // Panics unless the customer has been dialled.
     customer(&world, call);
 }
 

@@ -1,4 +1,4 @@
-//! The end of talks for campaigns: each has its outcome, and a refusal counts, whatever happens meanwhile.
+//! Outcomes of campaign calls: every call gets one and opt-outs are honoured, despite failures and races.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::call::Cause;
@@ -26,7 +26,7 @@ fn outcome_is_owed_though_a_node_dies_as_the_talk_ends() {
             let agent = AgentId::from("amy");
             world.act(Action::SignOut { agent });
         }
-        // The node that has told this never tells the end of the agent's leg.
+        // The owner fails after reporting the customer's hangup, before it reports the end of the agent's leg.
         let owner = world.row(call).owner.0;
         world.observe(call, vec![ended(leg, Cause::NORMAL)]);
         assert!(world.is_live(call));

@@ -1,5 +1,6 @@
-//! Campaigns: agents take the next task, customers are dialled once, and outcomes decide what follows. And the rule
-//! that holds whatever happens: nobody is called outside the hours, too often, twice at once, or after having said no.
+//! Campaign tasks: agents take the next task, the customer is dialled once, and the outcome decides on a retry.
+//!
+//! Invariant: no customer is dialled outside calling hours, too often, twice concurrently, or after opting out.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,7 +31,7 @@ const MINUTE: u64 = 60_000;
 const HOUR: u64 = 60 * MINUTE;
 const DAY: u64 = 24 * HOUR;
 
-/// The first ten hours of each day from `BEGIN`.
+/// The first ten hours of each day from `START_MS`.
 pub fn office() -> OpenTimes {
     let days = (0..60).map(|day| TimeMs(BEGIN + day * DAY));
     OpenTimes {
@@ -109,7 +110,7 @@ fn made(world: &mut World, wish: NewTask) -> TaskId {
     }
 }
 
-/// The order with which the exchange gives a call to an agent who is free.
+/// The change by which the dialer assigns a task to an idle agent.
 fn given(agent: &str) -> TaskChange {
     TaskChange::Next { agent: AgentId::from(agent), campaign: None, is_paced: true }
 }
@@ -139,18 +140,17 @@ fn word(world: &World, id: TaskId) -> &'static str {
     task(world, id).state.as_str()
 }
 
-/// The phone of the agent who calls answers.
+/// Answers the agent's leg at `extension`.
 pub fn picks_up(world: &mut World, call: CallId, extension: &str) {
     let leg = world.leg_at(call, &format!("sip:{extension}@desk"));
     world.answers(call, leg);
 }
 
-/// The customer's phone, as it rings.
 pub fn customer(world: &World, call: CallId) -> LegId {
     world.leg(call, |role| matches!(role, LegRole::Trunk(..))).id
 }
 
-/// Amy has talked with the customer of the next task for a minute.
+/// Runs Amy's next task as an answered one-minute call.
 pub fn talked(world: &mut World) -> CallId {
     let call = begun(world, "amy");
     picks_up(world, call, "1001");
@@ -168,7 +168,7 @@ pub fn choose(world: &mut World, call: CallId, outcome: &str) {
     assert_eq!(reply, Reply::Done);
 }
 
-/// All tasks, and the figures that a campaign must have for them. Each task has its index rows and no others.
+/// Recomputes the counts from the task rows, and asserts that the index matches those rows exactly.
 fn counted(world: &World) -> TaskCounts {
     let rows = &world.copy.rows;
     let tasks = rows.scan(Table::Task, &keys::tasks(&tenant()), None, usize::MAX);
@@ -249,7 +249,7 @@ fn a_customer_who_does_not_answer_is_called_so_often() {
 
 #[test]
 fn a_dead_node_neither_loses_a_task_nor_dials_twice() {
-    // Before the agent has answered, while the customer's phone rings, and in the talk.
+    // Before the agent answers, while the customer's phone rings, and while bridged.
     for moment in 0..3 {
         let mut world = world();
         let id = add(&mut world, LEE);
@@ -342,7 +342,7 @@ fn a_phone_takes_the_next_task_without_a_screen() {
     world.answers(call, leg);
     world.leaves(call);
     assert_eq!(word(&world, id), "done");
-    // There is no other one, which the phone is told.
+    // No task is left, so the call ends after the result announcement.
     let call = world.call("1002", "*10");
     assert!(!world.is_live(call));
     check_counts(&world);
@@ -375,7 +375,7 @@ fn free_agents_get_the_calls_of_a_progressive_campaign() {
     assert_eq!(free(&world), ["amy", "bob"]);
     let reply = change(&mut world, given("amy"));
     assert!(matches!(reply, Reply::Task(TaskReply::Begun { .. })));
-    // The same order comes again from a node that has not seen the first one.
+    // A duplicate from a node that has not yet seen the first command.
     assert!(matches!(refusal(&change(&mut world, given("amy"))), Rejection::Conflict(_)));
     assert_eq!(word(&world, id), "dialling");
     assert_eq!(free(&world), Vec::<String>::new());
@@ -385,7 +385,7 @@ fn free_agents_get_the_calls_of_a_progressive_campaign() {
 fn an_agent_who_leaves_given_calls_alone_is_paused() {
     let mut world = world_with(|_, campaign| campaign.pace = DiallingMode::Progressive);
     add(&mut world, LEE);
-    // The third call is answered, so that the next ones are the first in a row again.
+    // Answering the third call resets the count of consecutive misses.
     for is_answered in [false, false, true, false, false, false] {
         assert_eq!(world.agent("amy"), AgentState::Ready);
         let reply = change(&mut world, given("amy"));
@@ -428,7 +428,7 @@ fn each_case_has_a_call_of_its_own() {
     assert_eq!(made(&mut world, of_case(1, 1)), plain);
     let second = made(&mut world, of_case(2, 2));
     assert_ne!(second, plain);
-    // Another time is promised for the first case.
+    // Reschedule the callback for the first case.
     assert_eq!(made(&mut world, of_case(1, 3)), plain);
     assert_eq!(task(&world, plain).due, TimeMs(BEGIN + 3 * HOUR));
     assert_eq!(add(&mut world, LEE), second, "the newest open one will do");
@@ -442,7 +442,7 @@ fn a_case_of_a_talk_gets_a_call_after_it() {
     begun(&mut world, "amy");
     let promised = NewTask { case: Some(CaseId(1)), ..wish(LEE) };
     assert_ne!(made(&mut world, promised), id);
-    // Nobody else calls the customer meanwhile.
+    // No other agent may dial the customer meanwhile.
     assert!(matches!(refusal(&next(&mut world, "bob")), Rejection::NobodyDue(_)));
 }
 
@@ -474,7 +474,7 @@ fn a_rule_puts_a_customer_on_the_list_once() {
     let key = (tenant(), CampaignName::from("check"));
     let round = world.state(|state| state.campaigns[&key].round.clone());
     assert_eq!(round.map(|round| round.made), Some(1));
-    // With the customer, everything goes but the figures.
+    // Deleting the customer removes the tasks; only the counts remain.
     let delete = || CrmChange::Delete { customer: "lee".into() };
     while crm(&mut world, delete()) == Reply::More {}
     assert_eq!(counted(&world).total(), 0);
@@ -482,7 +482,7 @@ fn a_rule_puts_a_customer_on_the_list_once() {
 
 #[test]
 fn a_limit_for_one_customer_holds_up_nobody_else() {
-    // Money is limited, and the price of calls to Germany is not known.
+    // A spending limit applies, and there is no rate for Germany.
     let mut world = world_with(|site, _| {
         for phone in site.extensions.values_mut() {
             phone.limits.cost_per_day = Some(1_000_000);
@@ -534,20 +534,20 @@ fn old_tasks_go_and_their_figures_stay() {
     assert_eq!((counts.due, counts.done), (1, 1));
 }
 
-/// The numbers of the random runs.
+/// Phone numbers for the property test.
 const NUMBERS: [&str; 4] = ["+861062345678", "+861062345679", "+861062345680", "+861062345681"];
 
-/// All that a random run has seen.
+/// Drives the property test and tracks the calls placed so far.
 #[derive(Default)]
 struct Seen {
-    /// Calls to customers, by their legs.
+    /// Campaign calls by customer leg.
     dialled: BTreeMap<LegId, CallId>,
     attempts: BTreeMap<TaskId, BTreeSet<CallId>>,
     incarnations: BTreeMap<u64, u64>,
 }
 
 impl Seen {
-    /// Looks at the calls that have gone out since the last time.
+    /// Checks the invariants for legs dialled since the last check.
     fn look(&mut self, world: &World) {
         let calls = world.state(|state| state.calls.values().cloned().collect::<Vec<_>>());
         let mut ringing: BTreeSet<E164> = BTreeSet::new();
@@ -588,7 +588,7 @@ impl Seen {
                 next(world, agent);
             }
             (12..=17, Some(call)) => {
-                // Whichever phone rings answers: first the agent's, then the customer's.
+                // Answer the ringing leg: first the agent's, then the customer's.
                 let row = world.row(call);
                 let rings = row.legs.iter().find(|leg| leg.is_live() && leg.answered_at.is_none());
                 if let Some(leg) = rings.map(|leg| leg.id) {

@@ -1,4 +1,4 @@
-//! Busy lamps: what the phones of an extension do, and the phones that are told.
+//! BLF: extension state, subscriptions and notifications.
 
 use std::collections::BTreeSet;
 
@@ -28,7 +28,7 @@ fn states(world: &World, numbers: [&str; 2]) -> [ExtensionState; 2] {
     numbers.map(|number| activity(world, number).state())
 }
 
-/// The phone of 1001 subscribes to another extension at the first service address.
+/// A subscription from 1001 to `watched`, at the first service address.
 fn wish(tag: &str, watched: &str) -> Subscribe {
     Subscribe {
         tenant: tenant(),
@@ -70,7 +70,7 @@ fn an_extension_rings_talks_and_is_free() {
     let begun = ["1003", "1004"].map(|number| activity(&world, number).talks);
     let begun = begun.map(|talk| talk.map(|talk| talk.was_begun_there));
     assert_eq!(begun, [Some(true), Some(false)]);
-    // Somebody else calls, and hangs up again.
+    // A second caller rings and then hangs up.
     let second = world.call("1002", "1004");
     assert_eq!(states(&world, ["1002", "1004"]), [Talks, Talks]);
     assert!(activity(&world, "1004").rings.is_some());
@@ -121,7 +121,7 @@ fn a_subscription_is_renewed_and_runs_out() {
     assert_eq!(refusal(&late), &Rejection::OutOfOrder);
     world.advance(599_000);
     assert_eq!(rows(&world).len(), 1, "it was renewed");
-    // A shorter one is not overlooked.
+    // A refresh with a shorter expiry brings the deadline forward.
     world.propose(renewal(3, 60));
     world.copy.wakes.take();
     world.now += 60_000;
@@ -240,7 +240,7 @@ fn nobody_is_woken_for_extensions_that_nobody_watches() {
     let watched = wakes.iter().filter(|wake| matches!(wake, Wake::Watched(..)));
     assert_eq!(watched.count(), 0);
     world.run();
-    // A call with one leg comes and goes in one entry each.
+    // A single-leg call starts in one entry and ends in one entry.
     world.invite_at(1, "1002", "4008");
     assert!(woken(&world, "1002"));
     let call = *world.arrived.last().expect("it was admitted");
@@ -250,8 +250,7 @@ fn nobody_is_woken_for_extensions_that_nobody_watches() {
     assert!(woken(&world, "1002"));
 }
 
-/// Everything that changes the activity of a watched extension wakes those who tell its watchers:
-/// calls, queues, agents and the death of a node.
+/// Covers calls, queues, agents and node failure.
 #[test]
 fn each_change_of_activity_wakes() {
     let world = crate::machine::log::short_day();

@@ -1,4 +1,4 @@
-//! Several parties talk in one call.
+//! Ad hoc conferences.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use crate::harness::{World, held, refusal};
 use crate::pbx::consult::dials;
 use crate::pbx::transfer::{hangs_up, hears, phones, refer, talk, transfers};
 
-/// These legs hear each other, and nothing else.
+/// Asserts that these legs hear each other and nothing else.
 pub fn all_talk(world: &World, call: CallId, legs: &[LegId]) {
     let all: BTreeSet<LegId> = legs.iter().copied().collect();
     for leg in legs {
@@ -27,7 +27,7 @@ pub fn all_talk(world: &World, call: CallId, legs: &[LegId]) {
     }
 }
 
-/// A party of a talk asks a colleague at 1003, who answers: the colleague's leg.
+/// Starts a consultation with 1003, who answers. Returns the consulted leg.
 fn asks_colleague(world: &mut World, call: CallId, asks: LegId) -> LegId {
     dials(world, call, asks, "*2");
     dials(world, call, asks, "1003");
@@ -56,7 +56,7 @@ fn three_talk_and_two_talk_on_whoever_leaves() {
         assert_eq!(world.word(call), "bridged");
         let stay: Vec<LegId> = all.into_iter().filter(|leg| *leg != all[leaver]).collect();
         all_talk(&world, call, &stay);
-        // At once: nobody is rung back.
+        // The call ends immediately, without a recall.
         hangs_up(&mut world, call, stay[0]);
         assert!(!world.is_live(call), "{leaver}");
         let cdr = world.cdr(call);
@@ -84,7 +84,7 @@ fn one_who_holds_is_silent_and_the_others_talk_on() {
     for (leg, other) in [(caller, third), (third, caller)] {
         assert_eq!(hears(&world, call, leg), Audio::Mix([other].into()));
     }
-    // With two left a hold is one as in any call.
+    // With two parties left, it becomes an ordinary hold.
     hangs_up(&mut world, call, third);
     assert_eq!(world.word(call), "held");
     assert!(matches!(hears(&world, call, caller), Audio::Music(_)));
@@ -123,7 +123,7 @@ fn agent_leaves_customer_and_colleague_talking() {
 fn others_are_called_into_a_talk() {
     let mut world = phones();
     let (call, caller, called) = talk(&mut world, "1001", "1002");
-    // One does not answer: the two talk as before.
+    // An unanswered invitation leaves the call unchanged.
     assert_eq!(world.act(joins(call, Some("1003"))), Reply::Done);
     world.run();
     all_talk(&world, call, &[caller, called]);

@@ -1,4 +1,4 @@
-//! A party of a talk asks a third one first, with one phone and one line.
+//! Consultation and attended transfer by in-call feature code, on a single line.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::call::reconcile::Audio;
@@ -11,14 +11,14 @@ use strowger_model::limits;
 use crate::harness::{Phone, World, refusal};
 use crate::pbx::transfer::{hangs_up, hears, phones, refer, talk, transfers};
 
-/// A phone dials this during a talk.
+/// Dials `digits` during a call.
 pub fn dials(world: &mut World, call: CallId, leg: LegId, digits: &str) {
     let digits = digits.to_string();
     world.observe(call, vec![Observation::Dialled { leg, digits }]);
     world.run();
 }
 
-/// One of the phones in a call dials the code, and then this number.
+/// Dials the consultation code and then `number` from one of the call's legs.
 pub fn asks(world: &mut World, call: CallId, leg: u8, number: &str) {
     let legs = world.row(call).legs;
     let leg = legs.get(usize::from(leg) % legs.len().max(1));
@@ -121,7 +121,7 @@ fn party_on_hold_is_taken_back_from_every_question() {
         }
         assert_eq!(world.word(call), "bridged", "{way}");
         hear_each_other(&world, call, caller, called);
-        // The next question goes well.
+        // A later consultation still succeeds.
         dials(&mut world, call, called, "*2");
         dials(&mut world, call, called, "1004");
         let fourth = world.leg_at(call, "sip:1004@desk");
@@ -141,7 +141,7 @@ fn caller_is_passed_on_when_the_phone_hangs_up_too_soon() {
     hears_music(&world, call, caller);
     let third = world.leg_at(call, "sip:1003@desk");
     world.ends(call, third, Cause::BUSY);
-    // It rings again at the phone that asked, and says why.
+    // The transferor is recalled, with a display prefix that says so.
     let again = world.leg_at(call, "sip:1002@desk");
     let role = LegRole::Extension(Extension::from("1002"));
     let party = world.state(|state| state.ringing_party_id(&state.calls[&call], &role));
@@ -154,15 +154,15 @@ fn caller_is_passed_on_when_the_phone_hangs_up_too_soon() {
 fn keys_say_nothing_where_nobody_may_be_passed_on() {
     let mut world = phones();
     let (call, caller, called) = talk(&mut world, "1001", "05550");
-    // Beyond the trunk, and a code that the site does not have.
+    // A code from the trunk side, and a code that is not configured.
     dials(&mut world, call, called, "*2");
     dials(&mut world, call, caller, "*4");
-    // Nobody is asked whom this one would join.
+    // There is no consultation to conference in.
     dials(&mut world, call, caller, "*3");
     hear_each_other(&world, call, caller, called);
     let may = |leg| world.state(|state| state.in_call_dial_mode(&state.calls[&call], leg).is_some());
     assert_eq!([caller, called].map(may), [true, false]);
-    // Anybody can press the keys of a door station.
+    // A door station's keypad is open to the public.
     let (call, door, called) = talk(&mut world, "1090", "1002");
     dials(&mut world, call, door, "*2");
     hear_each_other(&world, call, door, called);
@@ -289,7 +289,7 @@ fn program_asks_connects_and_takes_back() {
     world.run();
     hear_each_other(&world, call, caller, fourth);
     assert!(!is_live(&world, call, called), "it is let go");
-    // While it still rings, the party is passed on at once.
+    // Completing while the target rings transfers immediately.
     assert_eq!(world.act(consult("1003")), Reply::Done);
     world.run();
     assert_eq!(world.act(Action::Complete { call }), Reply::Done);
@@ -317,7 +317,7 @@ fn nobody_is_asked_at_a_queue() {
 
 #[test]
 fn question_outlives_the_node_at_every_moment() {
-    // The number is being dialled, it rings, and the two talk.
+    // While dialling, while ringing, and while connected.
     for moment in 0..3 {
         let mut world = phones();
         let (call, caller, called) = talk(&mut world, "1001", "1002");
@@ -354,7 +354,7 @@ fn other_phones_cannot_enter_a_question() {
     dials(&mut world, call, called, "1003");
     let third = world.leg_at(call, "sip:1003@desk");
     world.answers(call, third);
-    // The party on hold, and the one that is asked, pass nobody on.
+    // Neither the held party nor the consulted one may transfer.
     for leg in [caller, third] {
         refer(&mut world, call, leg, "1004");
         hear_each_other(&world, call, called, third);

@@ -1,4 +1,4 @@
-//! Names on the displays of phones: of extensions, of customers, and none beyond a trunk.
+//! Caller ID and connected line display: extension names, customer names, and no names over trunks.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,7 +31,7 @@ fn named() -> World {
     world
 }
 
-/// The party that a phone in a call is shown: number and name.
+/// The connected party shown to a leg, as number and name.
 fn shown(world: &World, call: CallId, leg: LegId) -> Option<(String, String)> {
     let row = world.row(call);
     let leg = row.leg(leg).expect("it is in the call");
@@ -90,7 +90,7 @@ fn customers_have_names_and_trunks_are_told_none() {
         world.state(|state| state.ringing_party_id(&state.calls[&call], role))
     };
     assert_eq!(to_phone(&world, call, &role).customer, lee);
-    // The one who calls a customer sees the number as it was dialled.
+    // The caller sees the customer's number as dialled.
     let dialled = format!("0{LEE}");
     let call = world.call("1001", &dialled);
     let (caller, out) = (world.caller_leg(call), world.far_leg(call));
@@ -129,8 +129,8 @@ fn next_node_names_the_party_that_a_phone_may_not_know() {
     assert_eq!(known(&mut world), None, "the colleague has just answered");
 }
 
-/// 1001 calls 1002, whose phone forwards the call to a number outside, where it is answered. The
-/// call, the caller's leg and the other one.
+/// 1001 calls 1002, whose phone forwards to an external number that answers. Returns the call, the caller's leg and the
+/// external leg.
 fn forwarded_outside(world: &mut World) -> (CallId, LegId, LegId) {
     let call = world.call("1001", "1002");
     let (caller, called) = (world.caller_leg(call), world.leg_at(call, "sip:1002@desk"));
@@ -144,7 +144,7 @@ fn forwarded_outside(world: &mut World) -> (CallId, LegId, LegId) {
 
 #[test]
 fn number_to_which_a_colleague_forwards_is_not_shown() {
-    // The caller passes the colleague on to a third phone, which rings.
+    // Blind transfer to a third phone.
     let mut world = named();
     let (call, caller, _) = forwarded_outside(&mut world);
     assert_eq!(shown(&world, call, caller), None, "it stays as dialled");
@@ -156,7 +156,7 @@ fn number_to_which_a_colleague_forwards_is_not_shown() {
     assert_eq!(rung, party("1002", "Bo"));
     world.answers(call, third);
     assert_eq!(shown(&world, call, third), party("1002", "Bo"));
-    // The third phone talks already, and the two are connected.
+    // Attended transfer to a third phone.
     let mut world = named();
     let (call, third, asks) = talk(&mut world, "1003", "1001");
     let (consult, own, outside) = forwarded_outside(&mut world);

@@ -1,4 +1,4 @@
-//! Phones hear what holds after a feature code: an agent needs no screen.
+//! Feature codes announce the resulting state, so an agent can work without a desktop.
 
 use strowger_model::call::ConfirmationTone;
 use strowger_model::call::stage::Stage;
@@ -9,7 +9,7 @@ use strowger_model::site::{OutcomeRule, PauseSpec};
 
 use crate::harness::{World, agent_key, site, tenant};
 
-/// Amy works at 1001, and may pause for lunch. Her queue wants one of two outcomes, and speaks Chinese.
+/// Amy works at 1001 and may pause for lunch. Her queue requires one of two outcomes, and its language is Chinese.
 fn world() -> World {
     let mut site = site();
     site.pauses = vec![PauseSpec { reason: "lunch".to_string(), limit_ms: None, productive: false }];
@@ -23,7 +23,7 @@ fn world() -> World {
     world
 }
 
-/// The report that Amy's phone gets after a code.
+/// Dials `code` from Amy's phone and returns the announced result.
 fn dials(world: &mut World, code: &str) -> FeatureCodeReport {
     let reply = world.invite_at(1, "1001", code);
     let Reply::Call { call, .. } = reply else {

@@ -1,4 +1,4 @@
-//! Follow Me, ring group members and agents on outside numbers, and answer confirmation.
+//! Follow Me, ring group members and agents on external numbers, and answer confirmation.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::call::cdr::CdrDirection;
@@ -20,7 +20,7 @@ use crate::trunk::channels::{A1, A2, B1, restarts_equal, two_trunks};
 const MOBILE: &str = "95550";
 const DESK: &str = "sip:1008@desk";
 
-/// 600 rings the mobile and 1008; `eve` works on the mobile alone.
+/// 600 rings the mobile and 1008; `eve` has only the mobile.
 fn office(change: impl FnOnce(&mut Site)) -> World {
     let mut site = two_trunks(5);
     let group = RingGroupSpec {

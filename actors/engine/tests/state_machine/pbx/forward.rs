@@ -1,4 +1,4 @@
-//! Phones that forward their calls, and people who dial their own number.
+//! Phone-side forwarding (SIP redirects), and dialling one's own extension.
 
 use strowger_model::call::{Cause, Disposition};
 use strowger_model::ids::{CallId, Extension, QueueName};
@@ -7,7 +7,7 @@ use strowger_model::site::Target;
 
 use crate::harness::{Phone, World, forwards, site, tenant};
 
-/// Phones at 1001 to 1006 and 1008, and 1005 has two.
+/// Phones at 1001 to 1006 and 1008; 1005 has two.
 fn phones() -> World {
     let mut world = World::new();
     for extension in ["1001", "1002", "1003", "1004", "1005", "1006", "1008"] {
@@ -17,7 +17,7 @@ fn phones() -> World {
     world
 }
 
-/// The phones that ring, by contact.
+/// Contact URIs of the live outgoing legs.
 fn rings(world: &World, call: CallId) -> Vec<String> {
     let row = world.row(call);
     let legs = row.legs.iter().skip(1).filter(|leg| leg.is_live());
@@ -25,7 +25,7 @@ fn rings(world: &World, call: CallId) -> Vec<String> {
     targets.map(|target| target.uri.clone()).collect()
 }
 
-/// The phone at this contact forwards the call.
+/// Redirects the call from the phone at `contact`.
 fn sends_on(world: &mut World, call: CallId, contact: &str, to: &[&str]) {
     let leg = world.leg_at(call, contact);
     world.set_phase(call, leg, strowger_model::call::reconcile::LegPhase::Gone);
@@ -53,7 +53,7 @@ fn the_other_phones_of_the_extension_ring_on() {
     let call = world.call("1001", "1005");
     sends_on(&mut world, call, "sip:1005@desk", &["1003"]);
     assert_eq!(rings(&world, call), ["sip:1005@soft", "sip:1003@desk"]);
-    // The colleague's phone declines only for itself, not for the dialled extension.
+    // A 603 from the forward target does not cancel the dialled extension's phones.
     let leg = world.leg_at(call, "sip:1003@desk");
     world.ends(call, leg, Cause::from_status(603));
     assert_eq!(rings(&world, call), ["sip:1005@soft"]);
@@ -66,7 +66,7 @@ fn the_other_phones_of_the_extension_ring_on() {
 fn forward_targets_are_tried_in_order() {
     let mut world = phones();
     let call = world.call("1001", "1002");
-    // Nobody has 1999, and nobody is registered at 1007.
+    // 1999 does not exist, and 1007 is not registered.
     sends_on(&mut world, call, "sip:1002@desk", &["1999", "1007", "1003", "1004"]);
     assert_eq!(rings(&world, call), ["sip:1003@desk"]);
     let leg = world.leg_at(call, "sip:1003@desk");
@@ -80,7 +80,7 @@ fn forward_targets_are_tried_in_order() {
 
 #[test]
 fn phone_forwards_lead_to_no_place_that_cannot_be_dialled() {
-    // Back to the caller, to the phone itself, to a feature code, nowhere, to an emergency number.
+    // The caller, the phone itself, a feature code, an unknown number and emergency numbers.
     for to in ["1001", "1002", "*11", "sales", "110", "0110"] {
         let mut world = phones();
         let call = world.call("1001", "1002");
@@ -99,7 +99,7 @@ fn phones_forward_one_after_the_other_and_in_no_circle() {
         sends_on(&mut world, call, &format!("sip:{by}@desk"), &[to]);
         assert_eq!(rings(&world, call)[0], format!("sip:{to}@desk"));
     }
-    // Back to a phone that has forwarded it: the other phone of 1005 rings on.
+    // A redirect to an earlier forwarder is ignored; the other phone of 1005 keeps ringing.
     sends_on(&mut world, call, "sip:1005@desk", &["1003"]);
     assert_eq!(rings(&world, call), ["sip:1005@soft"]);
     sends_on(&mut world, call, "sip:1005@soft", &["1002"]);
@@ -126,7 +126,7 @@ fn a_forward_over_a_trunk_counts_for_the_forwarding_extension() {
         let role = &row.leg(leg).expect("it rings").role;
         assert_eq!(state.presented_caller_id(row, role).number, "1002");
     });
-    // One call at a time: the next one is not sent out.
+    // The limit is one call, so the next forward fails.
     let second = world.call("1003", "1002");
     sends_on(&mut world, second, "sip:1002@desk", &["05551"]);
     assert_eq!(world.cdr(second).cause.status, 480);

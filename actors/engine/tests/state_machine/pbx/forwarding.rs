@@ -1,4 +1,4 @@
-//! Settings of extensions for their calls: forwards and do not disturb.
+//! Call forwarding and DND settings of extensions.
 
 use ForwardWhen::{Always, Busy, NoAnswer, Unreachable};
 use strowger_model::call::reconcile::{Audio, LegPhase};
@@ -11,7 +11,7 @@ use strowger_model::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen
 use crate::harness::{Phone, World, forwards, refusal, site, tenant};
 use crate::voicemail::mailbox::house;
 
-/// Phones at 1001 to 1006, and 1005 has two.
+/// Phones at 1001 to 1006; 1005 has two.
 fn phones() -> World {
     let mut world = World::new();
     for extension in ["1001", "1002", "1003", "1004", "1005", "1006"] {
@@ -34,7 +34,7 @@ fn disturb(world: &mut World, extension: &str, may: bool) {
     assert_eq!(done, Reply::Done);
 }
 
-/// The extensions and numbers that ring.
+/// The extensions and external numbers that are ringing.
 fn rings(world: &World, call: CallId) -> Vec<String> {
     let row = world.row(call);
     let legs = row.legs.iter().skip(1).filter(|leg| leg.is_live());
@@ -49,7 +49,7 @@ fn rings(world: &World, call: CallId) -> Vec<String> {
     names
 }
 
-/// The extensions that forwarded a call to the party that talked last.
+/// The forwarding chain of the call's last forwarded segment.
 fn forwarders(world: &World, call: CallId) -> Vec<String> {
     let cdr = world.cdr(call);
     let rings = cdr.segments.iter().rev();
@@ -63,7 +63,7 @@ fn each_kind_of_call_goes_where_its_forward_leads() {
     let all = [(Busy, "1003"), (NoAnswer, "1004"), (Unreachable, "1006")];
     let mut world = phones();
     set(&mut world, "1002", &all);
-    // Nobody answers.
+    // No answer.
     let call = world.call("1001", "1002");
     world.advance(limits::NO_ANSWER_MS - 1);
     assert_eq!(rings(&world, call), ["1002"]);
@@ -74,14 +74,14 @@ fn each_kind_of_call_goes_where_its_forward_leads() {
     assert_eq!(world.word(call), "bridged");
     world.leaves(call);
     assert_eq!(forwarders(&world, call), ["1002"]);
-    // The person declines, or the phone is busy.
+    // Busy or declined.
     for status in [486, 603] {
         world.phones.insert("sip:1002@desk".into(), Phone::Refuses(status));
         let call = world.call("1001", "1002");
         assert_eq!(rings(&world, call), ["1003"], "{status}");
         world.leaves(call);
     }
-    // The phone does not answer at all, then it is not even registered.
+    // Unreachable: first a timeout, then no registration.
     world.phones.insert("sip:1002@desk".into(), Phone::Refuses(408));
     let call = world.call("1001", "1002");
     assert_eq!(rings(&world, call), ["1006"]);
@@ -89,7 +89,7 @@ fn each_kind_of_call_goes_where_its_forward_leads() {
     world.register("1002", "desk", 0);
     let call = world.call("1001", "1002");
     assert_eq!(rings(&world, call), ["1006"]);
-    // The first one comes before all others.
+    // Unconditional forwarding takes precedence.
     set(&mut world, "1002", &[(Always, "1005"), (Unreachable, "1006")]);
     let call = world.call("1001", "1002");
     assert_eq!(rings(&world, call), ["1005"]);
@@ -113,7 +113,7 @@ fn caller_waits_for_a_lost_phone_unless_the_call_leads_on() {
         let row = world.row(call);
         let found = world.state(|state| state.has_unreachable_fallback(&row, &extension.into()));
         assert_eq!(found, leads_on, "{extension}");
-        // The node gives it up.
+        // The owner gives up on the phone.
         let phone = world.far_leg(call);
         world.ends(call, phone, Cause::FAILURE);
         assert_eq!(world.word(call), word, "{extension}");
@@ -153,17 +153,17 @@ fn forwards_lead_on_and_never_in_a_circle() {
     let call = world.call("1001", "1002");
     assert_eq!(rings(&world, call), ["1004"]);
     world.advance(limits::NO_ANSWER_MS);
-    // The phones of 1005 ring, since its forward leads back.
+    // 1005 rings, since its forward would loop.
     assert_eq!(rings(&world, call), ["1005"]);
     let leg = world.leg_at(call, "sip:1005@soft");
     world.answers(call, leg);
     world.leaves(call);
     assert_eq!(forwarders(&world, call), ["1002", "1003", "1004"]);
-    // Two who forward to each other are reached all the same.
+    // Extensions that forward to each other remain reachable.
     set(&mut world, "1003", &[(Always, "1002")]);
     let call = world.call("1001", "1002");
     assert_eq!(rings(&world, call), ["1003"]);
-    // The assistant, to whom everything is forwarded, gets through.
+    // The forward target, such as an assistant, can still call the forwarder.
     let call = world.call("1003", "1002");
     assert_eq!(rings(&world, call), ["1002"]);
     assert!(world.row(call).not_forwarded.is_empty(), "it is meant so");
@@ -347,7 +347,7 @@ fn call_that_a_phone_sends_to_a_wrong_number_goes_on() {
         world.register(extension, "desk", 3_600);
     }
     set(&mut world, "1003", &[(Busy, "1001"), (NoAnswer, "1004")]);
-    // 1002 has a mailbox, and 1004 has nothing.
+    // 1002 has a mailbox; 1004 has no fallback.
     for (extension, word) in [("1002", "announcing"), ("1003", "ringing"), ("1004", "over")] {
         let call = world.call("1006", extension);
         let leg = world.far_leg(call);
@@ -393,7 +393,7 @@ fn a_second_call_is_busy_where_there_is_no_call_waiting() {
     world.leaves(first);
     let third = world.call("1004", "1002");
     assert_eq!(rings(&world, third), ["1002"]);
-    // An agent is in a call of a queue, and calls of others.
+    // A queue call also makes the agent's extension busy.
     world.sign_in("amy");
     let caller = world.call("anonymous", "4008");
     assert_eq!(world.offered_to(caller).as_deref(), Some("amy"));

@@ -1,5 +1,4 @@
-//! Opening hours: where callers are led over the day, hours opened or closed by hand, and callers
-//! who are told that nobody is there.
+//! Business hours: time-based routing, manual overrides and the after-hours announcement.
 
 use strowger_model::call::reconcile::{Audio, CallObserved, Effect, LegPhase, reconcile_plan};
 use strowger_model::call::{Cause, Disposition};
@@ -18,7 +17,7 @@ use crate::site::{site, tenant};
 const HOUR: u64 = 3_600_000;
 const DAY: u64 = 24 * HOUR;
 
-/// Open for nine hours of each day from `BEGIN`, with an hour's pause after the third.
+/// Open from hour 1 to 4 and 5 to 10 of each day, counted from `START_MS`.
 pub fn times(days: u64) -> OpenTimes {
     let spans = (0..days).flat_map(|day| {
         let begin = BEGIN + day * DAY;
@@ -31,7 +30,7 @@ fn queue(name: &str) -> Target {
     Target::Queue(QueueName::from(name))
 }
 
-/// The usual site, where 4008 follows the hours.
+/// The default site, with business hours on 4008.
 pub fn site_with(closed: AfterHoursAction) -> Site {
     let mut site = site();
     let spec = HoursSpec {
@@ -67,7 +66,7 @@ fn to_sales() -> World {
     world(AfterHoursAction::To(queue("sales")))
 }
 
-/// The queue a caller of 4008 is led to now.
+/// The queue that a call to 4008 currently reaches.
 pub fn led_to(world: &mut World) -> String {
     let call = world.call("anonymous", "4008");
     let visit = world.row(call).visit.expect("the caller waits");
@@ -94,7 +93,7 @@ fn callers_are_led_by_the_hours_of_the_day() {
         (DAY + HOUR, "support"),
         (14 * DAY + 9 * HOUR, "support"),
         (14 * DAY + 10 * HOUR, "sales"),
-        // Beyond the known times, the hours repeat the week before.
+        // Past the precomputed times, the last week repeats.
         (15 * DAY, "sales"),
         (15 * DAY + HOUR, "support"),
         (100 * DAY + 11 * HOUR, "sales"),
@@ -132,7 +131,7 @@ fn a_caller_out_of_hours_is_told_so_and_recorded_as_rejected() {
         panic!("not admitted: {reply:?}");
     };
     assert_eq!(world.word(call), "announcing");
-    // The call is answered first: nothing can be said before the leg is up.
+    // The call is answered first: no prompt can play before the leg is up.
     let mut seen = CallObserved::default();
     let todo = reconcile_plan(Some(&world.row(call)), &seen);
     assert_eq!(todo, [Effect::BuildAnswer(leg)]);
@@ -164,7 +163,7 @@ fn a_cut_or_missing_announcement_leaves_the_same_record() {
     let Reply::Call { call, .. } = reply else {
         panic!("not admitted: {reply:?}");
     };
-    // Its owner does nothing at all: the state still ends it.
+    // The state machine ends the call even if its owner does nothing.
     world.now += 59_999;
     world.propose(Command::Tick);
     assert_eq!(world.word(call), "announcing");
@@ -217,7 +216,7 @@ fn times_come_only_from_the_site_in_force_and_never_shorten() {
     assert_eq!(until(&world), Some(TimeMs(BEGIN + 22 * DAY)));
     assert_eq!(world.propose(set(20, 2)), Reply::Done);
     assert_eq!(until(&world), Some(TimeMs(BEGIN + 22 * DAY)));
-    // After a correction of the date, they are replaced once.
+    // After a clock correction they are replaced once.
     crate::cluster::clock::step_back_a_year(&mut world);
     world.propose_all(&[set(20, 2), set(18, 2)]);
     assert_eq!(until(&world), Some(TimeMs(BEGIN + 20 * DAY)));

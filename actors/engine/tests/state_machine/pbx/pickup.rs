@@ -1,4 +1,4 @@
-//! Calls that somebody else takes up: ringing, parked, or at another phone.
+//! Call pickup, parking, and moving a call to another phone.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::call::join::OtherLeg;
@@ -14,7 +14,7 @@ use crate::call::join::connect;
 use crate::harness::{World, answered, ended, held, refusal, site};
 use crate::pbx::transfer::{hangs_up, hears, refer, talk, told, transfers};
 
-/// Parking places 701 and 702, and a pickup group at 1001 to 1003.
+/// Parking slots 701 and 702, and a pickup group of 1001 to 1003.
 fn office() -> Site {
     let mut site = site();
     for place in ["701", "702"] {
@@ -35,7 +35,7 @@ fn phones() -> World {
     world
 }
 
-/// The leg of an extension that has dialled this to take up a call.
+/// Dials a pickup code or parking slot, and returns the new leg.
 fn takes_up(world: &mut World, from: &str, to: &str) -> LegId {
     let Reply::Call { leg, .. } = world.invite_at(2, from, to) else {
         panic!("{from} finds nothing at {to}");
@@ -81,11 +81,11 @@ fn calls_of_other_groups_are_not_picked_up() {
     world.call("1006", "1004");
     world.advance(limits::PICKUP_AFTER_MS);
     let refused = Reply::CallRefused(Cause::NOTHING_THERE);
-    // 1005 is in no group, so that nothing is meant by the code alone.
+    // 1005 is in no group, so the bare code matches nothing.
     for (from, to) in [("1005", "*8"), ("1006", "*81002"), ("1003", "*81001")] {
         assert_eq!(world.invite_at(1, from, to), refused, "{from} {to}");
     }
-    // Extensions without a group share their calls with everybody.
+    // Anyone can pick up an extension that has no group.
     takes_up(&mut world, "1003", "*81004");
 }
 
@@ -106,7 +106,7 @@ fn only_the_first_gets_a_call_that_two_pick_up() {
     assert_eq!(world.cdr(second.0).joined, None);
 }
 
-/// An INVITE that wants the place of a leg.
+/// Sends an INVITE with Replaces.
 fn replaces(world: &mut World, from: &str, other: (CallId, LegId)) -> Reply {
     let (call, leg) = other;
     let reply = world.invite(3, from, "1004", Some(OtherLeg { call, leg }));
@@ -173,7 +173,7 @@ fn parked_party_hears_music_until_somebody_dials_the_place() {
     assert_eq!(told(&world, call, called), Some(200));
     assert!(matches!(hears(&world, call, caller), Audio::Music(_)));
     world.advance(60_000);
-    // The node dies, and the place stays.
+    // The call stays parked across failover.
     let owner = world.row(call).owner;
     world.node_down(owner.0, 1);
     world.run();
@@ -228,7 +228,7 @@ fn parked_party_comes_back_again_and_again() {
         world.advance(limits::TRANSFER_RING_MS);
         assert_eq!(world.word(call), "parked");
     }
-    // On its way back it can still be taken up at its place.
+    // The call can still be retrieved from its slot during the recall.
     world.advance(ParkSpec::default().return_ms);
     let rung = world.leg_at(call, "sip:1002@desk");
     let taker = takes_up(&mut world, "1003", "701");
@@ -299,7 +299,7 @@ fn one_party_cannot_take_all_parking_places() {
     let words = "the party that passes it on has too many others parked";
     let refused = Rejection::Conflict(format!("705 does not take {call}: {words}"));
     assert_eq!(refusal(&park(&mut world, call, None)), &refused);
-    // Others still find a place, and one that is taken up makes room.
+    // Other parties can still park, and retrieving a call frees quota.
     let (other, _, asks) = talk(&mut world, "1005", "1003");
     refer(&mut world, other, asks, "706");
     assert_eq!(told(&world, other, asks), Some(200));
@@ -323,7 +323,7 @@ fn command_parks_at_the_first_free_place() {
         assert_eq!(park(&mut world, *call, None), Reply::Done);
         let at = world.row(*call).parked_slot().map(ToString::to_string);
         assert_eq!(at.as_deref(), Some(place));
-        // The phone has not asked, so it is let go at once, and told nothing about a transfer.
+        // The phone sent no REFER, so it is released immediately and gets no transfer status.
         world.advance(1);
         assert!(world.row(*call).leg(*called).is_some_and(|leg| !leg.is_live()));
         assert_eq!(told(&world, *call, *called), None);

@@ -1,4 +1,4 @@
-//! Phones that get their settings from the exchange: each gets its password once.
+//! Phone provisioning: each phone receives its password only once.
 
 use std::net::IpAddr;
 
@@ -40,14 +40,15 @@ fn added(added: u64, changed: u64) -> Reply {
     Reply::Phones { added, changed }
 }
 
-/// The desk phone is there.
+/// A world with the desk phone added.
 fn world() -> World {
     let mut world = World::new();
     assert_eq!(world.propose(add(vec![spec(DESK, "1001")])), added(1, 0));
     world
 }
 
-/// The phone asks from this address, and a node offers this password; the one it gets.
+/// Fetches the settings from host `from`, with `candidate` as the node's proposed password. Returns the password
+/// issued, if any.
 pub fn fetch(world: &mut World, from: u8, offered: u8) -> Option<Vec<u8>> {
     let reply = world.propose(fetching(from, offered));
     match reply {
@@ -60,7 +61,7 @@ fn fetching(from: u8, offered: u8) -> Command {
     Command::PhoneFetch { phone: DESK, from: IpAddr::from([192, 0, 2, from]), secret: vec![offered] }
 }
 
-/// The password by which the phone may log in.
+/// The phone's stored password.
 pub fn stored(world: &World) -> Option<Vec<u8>> {
     let key = secret_key(&tenant(), &phone_secret(DESK));
     world.copy.rows.get(Table::Secret, &key)
@@ -84,7 +85,7 @@ fn an_answer_that_was_lost_is_given_again() {
     fetch(&mut world, 7, 1);
     world.advance(PHONE_REFETCH_MS - 1);
     assert_eq!(fetch(&mut world, 7, 2), Some(vec![1]));
-    // The same phone asks two nodes at once.
+    // The same phone fetches from two nodes concurrently.
     world.propose(Command::PhoneRenew { phone: DESK });
     let replies = world.propose_all(&[fetching(7, 3), fetching(7, 4)]);
     let both = Reply::PhoneSettings { secret: Some(vec![3]) };
@@ -179,7 +180,7 @@ fn phones_go_with_their_last_extension() {
     let mut without = site();
     without.extensions.remove(&Extension::from("1001"));
     without.agents.clear();
-    // An earlier site returns, and the later one may come back.
+    // A revert keeps the phones, since the newer site may be applied again.
     let returned = Command::SiteReturned(SiteApply {
         site: without.clone().into(),
         text: String::new(),

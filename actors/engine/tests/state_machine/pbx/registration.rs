@@ -1,4 +1,4 @@
-//! Registrations as the log sees them.
+//! SIP registrations in the state machine.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::call::Cause;
@@ -148,7 +148,7 @@ fn a_phone_that_has_forgotten_its_instance_is_still_one_phone() {
     reset.call_id = "after the reset".to_string();
     let known = world.propose(Command::Register(reset.clone()));
     assert_eq!(bindings(&known).len(), 1);
-    // The same private address in another home.
+    // The same private address behind another NAT.
     reset.contacts = vec![with("urn:uuid:3")];
     reset.flow.remote = "203.0.113.9:5060".parse().expect("an address");
     let both = world.propose(Command::Register(reset));
@@ -210,13 +210,13 @@ fn one_deadline_stands_however_often_a_phone_refreshes() {
         world.advance(30_000);
         assert!(deadlines(&world) <= before + 1);
     }
-    // The only deadline was that of an earlier end.
+    // The single deadline was armed for an earlier expiry.
     world.advance(3_560_000);
     assert!(world.state(|state| !state.registrations.is_empty()));
     world.advance(20_000);
     assert!(world.state(|state| state.registrations.is_empty()));
     assert!(deadlines(&world) <= before);
-    // A shorter one is not overlooked.
+    // A refresh with a shorter expiry brings the deadline forward.
     world.register("1001", "desk", 3_600);
     world.register("1001", "desk", 60);
     world.advance(61_000);

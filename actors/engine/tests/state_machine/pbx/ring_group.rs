@@ -1,4 +1,4 @@
-//! Ring groups: who rings when, who is passed over, and where calls go that nobody answers.
+//! Ring groups: ring order, skipped members and the no-answer fallback.
 
 use strowger_model::call::{Cause, Disposition, LegRole};
 use strowger_model::command::{Action, Command, PhoneProbeResult, Reply};
@@ -38,7 +38,6 @@ fn phones(site: Site) -> World {
     world
 }
 
-/// The extensions whose phones ring.
 fn rings(world: &World, call: CallId) -> Vec<String> {
     let row = world.row(call);
     let legs = row.legs.iter().skip(1).filter(|leg| leg.is_live());
@@ -110,7 +109,7 @@ fn members_ring_in_turn_until_the_call_goes_on() {
         assert_eq!(rings(&world, call), [member]);
         world.advance(10_000);
     }
-    // A member who declines makes room for what comes next at once.
+    // A rejection advances to the next target immediately.
     assert_eq!(rings(&world, call), ["1004"]);
     let leg = world.leg_at(call, "sip:1004@desk");
     world.ends(call, leg, Cause::BUSY);
@@ -138,7 +137,7 @@ fn members_who_are_away_are_passed_over() {
     };
     world.act(Action::Forward { extension: Extension::from("1002"), wish: forward(ForwardWhen::Always, "1005") });
     world.act(Action::DoNotDisturb { extension: Extension::from("1003"), on: true });
-    // This forward does not concern the group.
+    // Forward-on-busy does not apply to group calls.
     world.act(Action::Forward { extension: Extension::from("1004"), wish: forward(ForwardWhen::Busy, "1005") });
     let call = world.call("1001", "600");
     assert_eq!(rings(&world, call), ["1004"]);
@@ -146,7 +145,7 @@ fn members_who_are_away_are_passed_over() {
     world.observe(call, vec![forwards(leg, &["1005"])]);
     world.run();
     assert_eq!(world.cdr(call).disposition, Disposition::NoAnswer);
-    // The member who calls does not ring, and nobody else is left.
+    // The calling member is skipped, and no other is available.
     let alone = world.invite_at(1, "1004", "600");
     assert_eq!(alone, Reply::CallRefused(Cause::NO_ANSWER));
 }

@@ -1,4 +1,4 @@
-//! Conference rooms: calls of several nodes come together, and some need a PIN.
+//! Conference rooms: joining across nodes, capacity, PINs and personal rooms.
 
 use strowger_model::acd::monitoring::MonitorMode;
 use strowger_model::call::reconcile::{Audio, Effect, LegPhase, reconcile_plan};
@@ -14,7 +14,7 @@ use crate::harness::{Phone, World, answered, refusal, site};
 use crate::pbx::conference::all_talk;
 use crate::pbx::transfer::{hangs_up, hears, refer, talk, told, transfers};
 
-/// Phones at 1001 to 1006, a room for three at 7000, and own rooms at 7100.
+/// Phones at 1001 to 1006, a room for three at 7000, and personal rooms at 7100.
 fn house(pin: Option<&str>) -> World {
     let mut site = site();
     let room = RoomSpec { pin: pin.map(str::to_string), people: 3, ..RoomSpec::default() };
@@ -28,7 +28,7 @@ fn house(pin: Option<&str>) -> World {
     world
 }
 
-/// An extension dials the room at this service address.
+/// Dials the room through service address `at`.
 fn dials_room(world: &mut World, at: u8, from: &str) -> (CallId, LegId) {
     let Reply::Call { call, leg } = world.invite_at(at, from, "7000") else {
         panic!("{from} may dial the room");
@@ -44,7 +44,7 @@ fn those_in_a_room_talk_until_the_last_one_leaves() {
     assert_eq!(world.word(room), "conference");
     assert!(matches!(hears(&world, room, first), Audio::Music(_)));
     world.advance(5_000);
-    // Each service address may be at another node.
+    // Each service address may be on a different node.
     let (call, second) = dials_room(&mut world, 2, "1002");
     assert!(!world.is_live(call), "the call goes on in the other one");
     assert_eq!(world.cdr(call).joined, Some(room));
@@ -72,7 +72,7 @@ fn those_in_a_room_talk_until_the_last_one_leaves() {
     assert_eq!(parties.count(), 4);
 }
 
-/// The sound that is due on a leg, before its owner plays it.
+/// The desired audio of a leg, before its owner applies it.
 fn is_to_hear(world: &World, call: CallId, leg: LegId) -> Audio {
     let row = world.row(call);
     row.steady_audio(row.leg(leg).expect("it is in the call"))
@@ -102,7 +102,7 @@ fn twenty_talk_and_the_next_one_hears_that_the_room_is_full() {
     world.run();
     assert_eq!(world.cdr(call).disposition, Disposition::Busy);
     all_talk(&world, room, &inside);
-    // There is a place again.
+    // A slot frees up.
     hangs_up(&mut world, room, inside[7]);
     let (_, again) = dials_room(&mut world, 3, "+4930199");
     assert!(matches!(hears(&world, room, again), Audio::Mix(others) if others.len() == 19));
@@ -146,7 +146,7 @@ fn tone_says_who_comes_and_goes() {
     let (_, second) = dials_room(&mut world, 1, "1002");
     let notices = |world: &World| world.row(room).join_leave_tones();
     assert_eq!(notices(&world), 1);
-    // The first one hears each tone once, and then what it heard before.
+    // The first participant hears each tone once, then the regular audio again.
     let due = |world: &World, noticed: u32| {
         let mut seen = world.seen[&room].clone();
         let leg = seen.legs.get_mut(&first).expect("it is inside");
@@ -225,7 +225,7 @@ fn phone_leads_the_parties_of_two_calls_into_its_own_room() {
     let room = world.call("1002", "7100");
     let leads = world.caller_leg(room);
     refer(&mut world, one, own, "7100");
-    // The phone asks its room to call somebody. That must not take away the only guest.
+    // A REFER within the room must not transfer the only guest away.
     refer(&mut world, room, leads, "1005");
     all_talk(&world, room, &[leads, first]);
     refer(&mut world, two, again, "7100");
@@ -249,7 +249,7 @@ fn phone_leads_the_parties_of_two_calls_into_its_own_room() {
 #[test]
 fn only_its_extension_lets_others_into_an_own_room() {
     let mut world = house(None);
-    // It has no extension whose room that could be.
+    // An external caller has no extension, and so no personal room.
     let outside = world.invite_at(1, "+4930123", "7100");
     assert_eq!(outside, Reply::CallRefused(Cause::FORBIDDEN));
     let (call, caller, called) = talk(&mut world, "1001", "1002");

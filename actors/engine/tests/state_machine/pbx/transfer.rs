@@ -1,4 +1,4 @@
-//! Blind transfer: one party of a talk passes the other one on.
+//! Blind transfer.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::call::reconcile::Audio;
@@ -21,7 +21,7 @@ pub fn phones() -> World {
     world
 }
 
-/// Two parties talk for ten seconds: the call, the caller's leg and the other one.
+/// Connects a call and lets it run for ten seconds. Returns the call, the caller's leg and the callee's leg.
 pub fn talk(world: &mut World, from: &str, to: &str) -> (CallId, LegId, LegId) {
     let call = world.call(from, to);
     let far = world.far_leg(call);
@@ -31,19 +31,19 @@ pub fn talk(world: &mut World, from: &str, to: &str) -> (CallId, LegId, LegId) {
     (call, world.caller_leg(call), far)
 }
 
-/// A phone asks for a transfer.
+/// Sends a REFER from `leg`.
 pub fn refer(world: &mut World, call: CallId, leg: LegId, to: &str) {
     let request = u32::try_from(world.index).expect("tests are short");
     let to = to.to_string();
     let joins = None;
     let referred = Observation::Referred { leg, request, to, joins };
     world.observe(call, vec![referred.clone()]);
-    // The phone repeats its request to the next owner of the call.
+    // Simulates a retransmission to the call's next owner.
     world.observe(call, vec![referred]);
     world.run();
 }
 
-/// The status a phone was told last about its transfer.
+/// The last transfer status reported to a leg.
 pub fn told(world: &World, call: CallId, leg: LegId) -> Option<u16> {
     let seen = world.seen[&call].legs.get(&leg)?;
     seen.told.map(|told| told.status)
@@ -57,7 +57,7 @@ pub fn hangs_up(world: &mut World, call: CallId, leg: LegId) {
     world.ends(call, leg, Cause::NORMAL);
 }
 
-/// By whom, to which number, and how it went.
+/// The transfers in the CDR, as transferor, target and status.
 pub fn transfers(world: &World, call: CallId) -> Vec<(String, String, u16)> {
     let transfers = world.cdr(call).transfers.into_iter();
     let told = transfers.map(|one| (one.by.clone(), one.to.clone(), one.report().status));
@@ -110,7 +110,7 @@ fn party_passed_on_hears_on_while_its_phone_holds_and_resumes() {
             world.register(extension, "desk", 3_600);
         }
         let (call, caller, called) = talk(&mut world, "1001", "1002");
-        // The called phone sent sound before it answered.
+        // The callee sent early media.
         world.seen.get_mut(&call).expect("it is seen").early = Some(called);
         refer(&mut world, call, called, "1003");
         assert_eq!(hears(&world, call, called), Audio::Silence);
@@ -137,7 +137,7 @@ fn caller_passed_on_hears_ringing_where_a_site_has_no_music() {
         world.register(extension, "desk", 3_600);
     }
     let (call, caller, called) = talk(&mut world, "1001", "1002");
-    // With the first press of most transfer buttons.
+    // Most phones hold the call on the first press of the transfer key.
     world.observe(call, vec![held(called, true)]);
     world.run();
     refer(&mut world, call, called, "4009");
@@ -152,10 +152,10 @@ fn numbers_that_lead_nowhere_leave_the_talk_as_it_was() {
         ("1999", 404),
         ("112", 403),
         ("*11", 403),
-        // The party itself, and the one it talks with.
+        // The transferor and the transferee.
         ("1002", 482),
         ("1001", 482),
-        // Nobody is registered there.
+        // Not registered.
         ("1008", 480),
     ] {
         let mut world = phones();
@@ -172,7 +172,7 @@ fn numbers_that_lead_nowhere_leave_the_talk_as_it_was() {
 
 #[test]
 fn party_comes_back_when_the_colleague_does_not_answer() {
-    // Busy, declined, and not there at all.
+    // Busy, declined, and no answer.
     for refusal in [Some(486), Some(603), None] {
         let mut world = phones();
         let (call, caller, called) = talk(&mut world, "1001", "1002");
@@ -222,7 +222,7 @@ fn events_tell_how_each_transfer_went() {
 
 #[test]
 fn phones_ring_again_that_have_hung_up() {
-    // With the answer to their request, while it rings, or right after the refusal.
+    // The phone hangs up on the REFER response, while the target rings, or right after the rejection.
     for (to, rings) in [("1999", false), ("1003", true), ("1008", false)] {
         let mut world = phones();
         let (call, caller, called) = talk(&mut world, "1001", "1002");
@@ -240,7 +240,7 @@ fn phones_ring_again_that_have_hung_up() {
         hangs_up(&mut world, call, again);
         assert_eq!(world.cdr(call).disposition, Disposition::Answered);
     }
-    // Later it is a person who hangs up.
+    // A hangup after the grace period is deliberate, and ends the call.
     let mut world = phones();
     let (call, _, called) = talk(&mut world, "1001", "1002");
     refer(&mut world, call, called, "1999");
@@ -293,7 +293,7 @@ fn agent_is_free_after_the_transfer_and_the_caller_is_not_lost() {
     assert_eq!(world.word(call), "transferring");
     world.leg_at(call, "sip:1001@desk");
     world.advance(limits::TRANSFER_RING_MS);
-    // Back in the queue, and offered at once.
+    // Requeued, and offered immediately.
     assert_eq!(world.offered_to(call).as_deref(), Some("amy"));
     world.agent_answers(call);
     world.advance(1_000);
@@ -358,7 +358,7 @@ fn caller_of_a_dead_phone_goes_back_to_the_front_of_the_queue() {
 
 #[test]
 fn no_later_caller_overtakes_that_of_a_dead_phone() {
-    // Whether or not the site has the phone asked if it is there.
+    // With and without qualify probes.
     for qualify_s in [None, Some(0)] {
         let mut site = site();
         let station = site.extensions.get_mut(&Extension::from("1001"));
@@ -372,7 +372,7 @@ fn no_later_caller_overtakes_that_of_a_dead_phone() {
         let later = world.call("anonymous", "4008");
         let amy = world.far_leg(call);
         world.ends(call, amy, Cause::SILENCE);
-        // Her phone has started again, and she does not wait for the end of her wrap-up.
+        // Her phone has restarted, and she ends wrap-up early.
         let agent = AgentId::from("amy");
         assert_eq!(world.act(Action::Ready { agent }), Reply::Done);
         world.run();
@@ -477,7 +477,7 @@ fn transfer_outside_is_a_call_of_the_party_that_asks() {
         world.answers(call, outside);
         world.advance(limits::TRANSFER_LEFT_MS);
         assert_eq!(hears(&world, call, caller), Audio::Bridge(outside));
-        // Beyond the trunk nobody may ask.
+        // External parties cannot transfer.
         let may = world.state(|state| state.can_transfer(&state.calls[&call], outside));
         assert!(!may);
         let may = world.state(|state| state.can_transfer(&state.calls[&call], caller));
@@ -525,7 +525,7 @@ fn party_is_passed_on_again_and_again() {
 
 #[test]
 fn transfer_outlives_the_node_at_every_moment() {
-    // Before the colleague's phone rings, while it does, and while the first one rings again.
+    // While the target rings, with and without the transferor, and during the recall.
     for (hung_up, refused) in [(false, false), (true, false), (true, true)] {
         let mut world = phones();
         let (call, caller, called) = talk(&mut world, "1001", "1002");

@@ -1,5 +1,4 @@
-//! Recordings: which calls have one, who can begin, pause and refuse it, how long it is kept, and which nodes
-//! have its sound.
+//! Recording control: policy, start, pause and opt-out, retention and replication.
 
 use strowger_model::call::Disposition;
 use strowger_model::call::reconcile::{Audio, Effect, reconcile_plan};
@@ -27,7 +26,7 @@ fn site_with(rule: RecordRule) -> Site {
     site
 }
 
-/// A site whose callers hear that they are recorded, and may refuse with the key 9.
+/// A site with a recording notice, and digit 9 to opt out.
 fn announced(rule: RecordRule) -> Site {
     let mut site = site_with(rule);
     site.recordings.notice = Some(NOTICE);
@@ -35,7 +34,7 @@ fn announced(rule: RecordRule) -> Site {
     site
 }
 
-/// Amy is at work.
+/// A world with Amy signed in.
 fn staffed(site: Site) -> World {
     let mut world = World::with_site(site);
     for extension in ["1001", "1006"] {
@@ -51,7 +50,7 @@ fn served(world: &mut World) -> CallId {
     call
 }
 
-/// The recordings that are kept, oldest first.
+/// The stored recordings, oldest first.
 fn kept(world: &World) -> Vec<RecordingRow> {
     let rows = world.copy.rows.scan(Table::Recording, &[], None, usize::MAX);
     let rows = rows.iter().map(|(_, value)| decode_row(value));
@@ -62,7 +61,7 @@ fn tape(world: &World, call: CallId) -> Option<RecordedLegs> {
     world.seen[&call].tape.clone()
 }
 
-/// Lets a number lead to an extension, with a rule for its calls.
+/// Routes `number` to `extension`, with a recording rule.
 fn add_number(site: &mut Site, number: &str, extension: &str, rule: RecordRule) {
     let spec = NumberSpec {
         target: Target::Extension(Extension::from(extension)),
@@ -102,7 +101,7 @@ fn a_queue_records_its_calls_and_the_record_names_it() {
     assert!(own.customers.iter().eq([&caller]) && own.others.iter().eq([&amy]));
     let row = kept(&world).pop().expect("its row is there from the beginning");
     assert_eq!((row.id, row.call, row.ended_at), (id, call, None));
-    // Nobody hears the party on hold.
+    // Hold is not recorded.
     world.observe(call, vec![held(amy, true)]);
     world.run();
     assert_eq!(tape(&world, call), None);
@@ -261,7 +260,7 @@ fn a_recording_ends_at_the_door_of_a_conference_room() {
     assert!(tape(&world, call).is_some());
     refer(&mut world, call, amy, "7000");
     world.advance(5_000);
-    // People come who know nothing of it.
+    // Other participants have not heard the notice.
     world.call("1006", "7000");
     assert_eq!(world.row(call).connected_legs().count(), 2);
     assert_eq!(tape(&world, call), None);
@@ -311,7 +310,7 @@ fn a_party_who_comes_later_is_told_before_it_is_recorded() {
     world.answers(call, third);
     let runs = tape(&world, call).expect("it goes on");
     assert!(runs.others.contains(&third));
-    // The same moment, before the third party has heard the announcement.
+    // The same state, but before the third party has heard the notice.
     let mut seen = world.seen[&call].clone();
     seen.legs.get_mut(&third).expect("it is up").informed = false;
     let effects = reconcile_plan(Some(&world.row(call)), &seen);
@@ -394,7 +393,7 @@ fn agents_get_the_latest_marks_on_their_screens() {
     }
     let shown =
         |world: &World, agent: &str| world.state(|state| state.agents[&agent_key(agent)].workplace.reviewed.clone());
-    // The first one is marked twice: it stands once, and last.
+    // The first is reviewed twice, and is listed once, at the end.
     for id in ids.iter().chain(&ids[..1]) {
         let review = RecordingChange::Review { mark: 5, text: String::new() };
         assert_eq!(change(&mut world, *id, review), Reply::Done);
@@ -484,19 +483,18 @@ fn a_recording_is_played_at_a_phone_and_keys_skip() {
     assert_eq!(world.cdr(call).disposition, Disposition::Answered);
 }
 
-/// A node proposes a key for a recording.
 fn propose_key(world: &mut World, recording: RecordingId, key: u8) {
     let keys = vec![SealedKey { recording, key: vec![key] }];
     let reply = world.propose(Command::RecordingKeys { keys });
     assert_eq!(reply, Reply::Done);
 }
 
-/// A node says how many samples it has; `None` if its copy is damaged.
+/// Reports how many samples a node has; `None` if its replica is corrupt.
 fn has(world: &mut World, node: u64, recording: RecordingId, samples: Option<u64>) -> Reply {
     world.propose(Command::RecordingCopies { node: NodeId(node), copies: vec![AudioReplica { recording, samples }] })
 }
 
-/// A recording whose call is over.
+/// Records a call to its end.
 fn recorded(world: &mut World) -> RecordingId {
     let call = served(world);
     let id = world.row(call).recording.id.expect("it is recorded");
@@ -521,7 +519,7 @@ fn a_recording_keeps_its_first_key_until_it_is_deleted() {
 fn only_nodes_with_all_sound_are_noted() {
     let mut world = staffed(site_with(RecordRule::Always));
     let id = recorded(&mut world);
-    // A node, its samples, and the nodes that are noted then.
+    // Reporting node, its sample count, expected replicas.
     for (node, samples, noted) in [
         (1, Some(90), &[1][..]),
         (2, Some(100), &[2]),
@@ -544,7 +542,7 @@ fn nodes_are_woken_when_the_row_of_a_recording_changes() {
     let id = recorded(&mut world);
     let is_woken = |world: &World| world.copy.wakes.take().contains(&Wake::Recording(id));
     is_woken(&world);
-    // The samples that a node has, and whether that is new.
+    // Reported sample count, and whether it changes the row.
     for (samples, is_new) in [(Some(100), true), (Some(100), false), (None, true)] {
         has(&mut world, 1, id, samples);
         assert_eq!(is_woken(&world), is_new, "{samples:?}");

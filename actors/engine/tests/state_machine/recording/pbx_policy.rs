@@ -17,7 +17,7 @@ use crate::pbx::consult::dials;
 use crate::pbx::moderator::enters;
 use crate::pbx::transfer::{hangs_up, refer, talk};
 
-/// Extension 1001 has one rule; 1002, the group at 600, the route and the room at 7000 have the other.
+/// Extension 1001 has `caller_rule`; 1002, the group at 600, the route and the room at 7000 have `record`.
 fn office(own: Option<RecordRule>, record: Option<RecordRule>) -> World {
     let mut site = site();
     for (extension, rule) in [("1001", own), ("1002", record)] {

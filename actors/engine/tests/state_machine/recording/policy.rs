@@ -1,4 +1,4 @@
-//! Every source of a recording rule, crossed with every way in which a call starts and moves.
+//! Every source of a recording rule, crossed with every kind of call setup and transfer.
 
 use strowger_model::call::LegRole;
 use strowger_model::command::{Action, CrmChange, Reply};
@@ -47,7 +47,7 @@ enum Move {
     Park,
 }
 
-/// Each way to start, with the sources that apply to it.
+/// Each kind of call setup, with the rule sources that apply to it.
 const STARTS: [(Start, &[Source]); 7] = {
     use Source::{Agent, Campaign, Client, Number, Queue};
     [
@@ -106,7 +106,7 @@ fn world(change: impl FnOnce(&mut Site, &mut CampaignSpec)) -> World {
     world
 }
 
-/// Answers each phone of a call that rings, one after the other.
+/// Answers each ringing leg of a call in turn.
 pub fn answer_all(world: &mut World, call: CallId) {
     loop {
         world.run();
@@ -118,7 +118,7 @@ pub fn answer_all(world: &mut World, call: CallId) {
     }
 }
 
-/// Amy talks with the customer.
+/// Connects Amy with the customer.
 fn start(world: &mut World, how: Start) -> CallId {
     match how {
         Start::Queue => _ = world.call(CUSTOMER, "4008"),
@@ -153,7 +153,7 @@ fn start(world: &mut World, how: Start) -> CallId {
     call
 }
 
-/// Amy hands the customer to Dan. Returns the call in which the customer is then.
+/// Transfers the customer from Amy to Dan. Returns the customer's resulting call.
 fn hand_over(world: &mut World, call: CallId, how: Move) -> CallId {
     let row = world.row(call);
     let own = if row.from.extension.is_some() { LegRole::Caller } else { LegRole::Agent("amy".into()) };

@@ -1,4 +1,4 @@
-//! Access tokens and the audit trail: who may give a command is decided at its commit.
+//! Access tokens and the audit trail. A command is authorised when it commits.
 
 use strowger_model::command::{Action, AuthoredCommand, Command, Rejection, Reply};
 use strowger_model::encoding::decode_row;
@@ -31,7 +31,7 @@ fn create(spec: TokenSpec, lasts_ms: Option<u64>) -> Command {
     Command::TokenCreate { spec, lasts_ms, options: Default::default() }
 }
 
-/// Makes a token as the operator does, with the admin token.
+/// Creates a token as the admin.
 pub fn made(world: &mut World, spec: TokenSpec, lasts_ms: Option<u64>) -> TokenId {
     match give(world, ADMIN, create(spec, lasts_ms)) {
         Reply::Token { token, .. } => token,
@@ -104,7 +104,7 @@ fn removal_of_a_node_is_noted_once() {
     let mut world = World::new();
     world.node_down(2, 1);
     let remove = Command::Act { id: String::new(), tenant: tenant(), action: Action::Forget { node: NodeId(2) } };
-    // The first command notes the request, before the node leaves the group.
+    // The first command audits the request, before the node leaves the Raft group.
     for command in [Command::Tick, remove.clone()] {
         assert_eq!(give(&mut world, ADMIN, command), Reply::Done);
     }
@@ -120,7 +120,7 @@ fn revoked_token_gives_no_command_from_its_revocation_on() {
     let token = made(&mut world, spec(Role::Supervisor, ""), None);
     let author = Author::Token(token);
     let revoke = Command::TokenRevoke { token };
-    // Both are in one entry, as from two nodes at the same time.
+    // Both land in one entry, as if proposed concurrently by two nodes.
     let late = Command::Given(AuthoredCommand {
         author,
         what: String::new(),

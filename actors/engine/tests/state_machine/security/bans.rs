@@ -1,4 +1,4 @@
-//! Sources that are held back: which ones, how far, and for how long.
+//! Bans and throttling: scope, level and duration.
 
 use std::net::IpAddr;
 
@@ -13,7 +13,7 @@ use crate::site::site;
 use crate::trunk::channels::restarts_equal;
 
 const STRANGER: &str = "198.51.100.7";
-/// Here the phones of the harness are registered.
+/// The source address of the harness's registered phones.
 const OFFICE: &str = "127.0.0.9";
 
 fn notices(world: &mut World, source: &str, account: Option<&str>, why: BanReason) {
@@ -23,7 +23,7 @@ fn notices(world: &mut World, source: &str, account: Option<&str>, why: BanReaso
     assert_eq!(reply, Reply::Done);
 }
 
-/// How far a source is held back as a whole.
+/// The ban level of a source as a whole, ignoring per-account bans.
 fn hold(world: &World, source: &str) -> Option<BanLevel> {
     let key = (source.parse().expect("an address"), String::new());
     world.state(|state| state.bans.get(&key).map(|row| row.hold))
@@ -42,7 +42,7 @@ fn is_held_back(world: &World, source: &str, account: &str) -> bool {
 fn office_with_phones_is_never_banned_as_a_whole() {
     let mut world = World::new();
     world.register("1001", "desk", 3_600);
-    // After a power cut all phones there ask at once.
+    // After a power cut, all phones there register at the same time.
     notices(&mut world, OFFICE, None, BanReason::Scan);
     assert_eq!(hold(&world, OFFICE), None);
     for source in [STRANGER, OFFICE] {
@@ -50,10 +50,10 @@ fn office_with_phones_is_never_banned_as_a_whole() {
     }
     assert_eq!(hold(&world, STRANGER), Some(BanLevel::Banned));
     assert_eq!(hold(&world, OFFICE), Some(BanLevel::Slowed));
-    // Anybody can write another sender into a datagram, so a scan bans nobody.
+    // UDP source addresses can be spoofed, so a scan only throttles.
     notices(&mut world, "198.51.100.8", None, BanReason::Scan);
     assert_eq!(hold(&world, "198.51.100.8"), Some(BanLevel::Slowed));
-    // It goes on with passwords, and a further scan does not help it.
+    // Password guessing escalates to a ban, which a later scan does not downgrade.
     notices(&mut world, "198.51.100.8", None, BanReason::Guesses);
     notices(&mut world, "198.51.100.8", None, BanReason::Scan);
     assert_eq!(hold(&world, "198.51.100.8"), Some(BanLevel::Banned));
@@ -91,13 +91,13 @@ fn phones_of_an_office_log_in_while_somebody_tries_all_accounts() {
     assert!(!is_held_back(&world, OFFICE, "1001"), "it has a phone there");
     assert!(is_held_back(&world, STRANGER, "1001"));
     restarts_equal(&world);
-    // Somebody who goes on is banned.
+    // A persistent attacker is banned.
     notices(&mut world, STRANGER, None, BanReason::Guesses);
     assert_eq!(hold(&world, STRANGER), Some(BanLevel::Banned));
     world.advance(limits::BAN_ACCOUNT_MS);
     assert!(!is_held_back(&world, OFFICE, "1002"));
     assert_eq!(hold(&world, OFFICE), Some(BanLevel::Slowed));
-    // It is noticed again if it goes on.
+    // Further attempts block logins again.
     notices(&mut world, OFFICE, None, BanReason::ManyAccounts);
     assert!(is_held_back(&world, OFFICE, "1002"));
     world.advance(limits::BAN_MS);
@@ -138,7 +138,7 @@ fn ban_ends_by_itself_or_is_lifted() {
     assert_eq!(hold(&world, STRANGER), None);
 }
 
-/// Somebody holds an address or network back for two hours.
+/// Bans an address or network for two hours.
 fn by_hand(world: &mut World, network: &str) -> Reply {
     let address = network.parse::<IpAddr>().map(ipnet::IpNet::from);
     let network = address.or_else(|_| network.parse());
@@ -182,11 +182,11 @@ fn network_is_banned_by_hand_for_a_while() {
     assert_eq!(by_hand(&mut world, "198.51.100.99/24"), Reply::Done);
     let network = "198.51.100.0";
     assert_eq!(hold(&world, network), Some(BanLevel::Banned));
-    // One address of it cannot be let in alone.
+    // A single address cannot be lifted from a network ban.
     let source: IpAddr = STRANGER.parse().expect("an address");
     let reply = world.propose(Command::BanLift { source });
     assert!(refusal(&reply).to_string().contains("198.51.100.0/24"));
-    // Nor does a smaller network take the place of the whole one.
+    // Nor can a smaller network replace it.
     let reply = by_hand(&mut world, "198.51.100.0/28");
     assert!(refusal(&reply).to_string().contains("198.51.100.0/24"));
     restarts_equal(&world);

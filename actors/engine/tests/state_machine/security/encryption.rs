@@ -1,4 +1,4 @@
-//! Extensions whose calls have to be encrypted.
+//! Encryption policy of extensions and trunks.
 
 use strowger_model::call::{Cause, FlowRef, Transport};
 use strowger_model::command::{Command, Rejection, Reply};

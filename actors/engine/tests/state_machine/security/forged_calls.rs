@@ -1,5 +1,4 @@
-//! Callers who are known by an address alone, which anybody can forge, and extensions that want more places in queues
-//! than people need.
+//! Callers identified only by a spoofable source address, and extensions that flood the queues.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::call::{AckProof, Cause, Disposition};
@@ -12,7 +11,7 @@ use crate::harness::{World, caller, tenant};
 use crate::security::guests::arrived;
 use crate::trunk::channels::restarts_equal;
 
-/// Somebody calls the queue over the trunk, whose address may be forged. Our answer has no ACK yet.
+/// Calls the queue from the trunk's address, which may be spoofed. Our answer has not been ACKed yet.
 fn calls(world: &mut World, ack: AckProof) -> Reply {
     let call = CallArrived { ack, ..arrived(world, 1, caller("+4930555003"), "4008") };
     let reply = world.propose(Command::CallArrived(call));
@@ -27,7 +26,6 @@ fn id_of(reply: &Reply) -> CallId {
     }
 }
 
-/// The ACK of a caller comes.
 fn acknowledges(world: &mut World, call: CallId) {
     let leg = world.caller_leg(call);
     world.observe(call, vec![Observation::LegHeard { leg }]);
@@ -86,10 +84,10 @@ fn caller_enters_although_the_node_died_before_the_ack() {
 fn forged_calls_leave_channels_of_a_trunk_to_real_ones() {
     let mut world = World::new();
     let is_taken = |reply: &Reply| matches!(reply, Reply::Call { .. });
-    // A carrier whose calls come all at once: each counts, although no ACK has come yet.
+    // A burst from a carrier: every call counts, although none is ACKed yet.
     let all = [(); 12].map(|()| calls(&mut world, AckProof::Awaited));
     assert_eq!(all.iter().filter(|reply| is_taken(reply)).count(), 10);
-    // Since then, answers had no ACK.
+    // Unacknowledged answers have made the source suspect.
     let mut real = 0;
     for _ in 0..20 {
         let reply = calls(&mut world, AckProof::Doubted);
@@ -134,7 +132,7 @@ fn one_extension_has_a_few_places_in_all_queues() {
     assert_eq!(usage.map(|(what, _)| what), Some(UsageAnomaly::Queued));
     id_of(&more(&mut world, "1006"));
     for _ in 0..=QUEUED_PER_EXTENSION {
-        // Another exchange may be there.
+        // This extension may be another PBX.
         id_of(&more(&mut world, "1090"));
     }
     world.leaves(own[0]);

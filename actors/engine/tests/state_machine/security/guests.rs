@@ -1,5 +1,5 @@
-//! Strangers and failed logins: how little they leave in records and events, and how little they get of queues and
-//! agents.
+//! Guests (unauthenticated callers) and failed logins: limits on the CDRs, events, queue slots and agents they can
+//! consume.
 
 use std::net::IpAddr;
 
@@ -13,7 +13,7 @@ use strowger_model::site::{NumberSpec, Target};
 use crate::harness::{World, address, caller, site, tenant};
 use crate::trunk::channels::restarts_equal;
 
-/// An INVITE of this caller at a service address.
+/// An INVITE from `from` at service address `at`.
 pub fn arrived(world: &World, at: u8, from: Caller, to: &str) -> CallArrived {
     let row = world.state(|state| state.addresses[&address(at)].clone());
     CallArrived {
@@ -37,13 +37,13 @@ pub fn arrived(world: &World, at: u8, from: Caller, to: &str) -> CallArrived {
     }
 }
 
-/// An INVITE of this caller at the first address.
+/// Proposes an INVITE at the first service address.
 fn arrives(world: &mut World, from: Caller, to: &str, is_stranger: bool) -> Reply {
     let call = CallArrived { is_stranger, ..arrived(world, 1, from, to) };
     world.propose(Command::CallArrived(call))
 }
 
-/// Somebody who has proved nothing calls, and has sent no sound yet.
+/// A guest call that has sent no RTP yet.
 fn stranger(world: &mut World, to: &str) -> CallId {
     let reply = arrives(world, caller("claims +4930555"), to, true);
     let Reply::Call { call, .. } = reply else {
@@ -53,7 +53,7 @@ fn stranger(world: &mut World, to: &str) -> CallId {
     call
 }
 
-/// The first sound comes from a caller.
+/// Reports the caller's first RTP.
 fn speaks(world: &mut World, call: CallId) {
     let leg = world.caller_leg(call);
     world.observe(call, vec![Observation::LegHeard { leg }]);
@@ -79,7 +79,7 @@ fn one_silent_stranger_at_a_time_has_an_agent() {
     let listed = world.state(|state| state.unreached.len());
     assert_eq!(listed, 0, "nobody calls back");
     restarts_equal(&world);
-    // The first one turns out to have sound.
+    // The first guest sends media after all.
     speaks(&mut world, first);
     world.advance(SILENT_LOOK_MS);
     assert_eq!(world.offered_to(next).as_deref(), Some("cat"));
@@ -137,7 +137,7 @@ fn known_callers_go_before_strangers_who_wait_longer() {
     assert_eq!(places(&world), [Some(2), Some(1)]);
     let priority = world.row(first).visit.map(|visit| visit.own_priority());
     assert_eq!(priority, Some(0), "as lists show it");
-    // Nobody waits for ever.
+    // Guests do not starve.
     world.advance(540_000);
     assert_eq!(places(&world), [Some(1), Some(2)]);
 }
@@ -187,7 +187,7 @@ fn a_stranger_who_is_refused_leaves_no_record_and_no_event() {
     }
     assert_eq!((world.cdrs().len(), world.events().len()), (0, events));
     assert!(world.state(|state| state.calls.is_empty()));
-    // An extension's refused call is recorded, and a stranger reaches public numbers.
+    // An extension's refused call gets a CDR, and guests can reach public numbers.
     let refused = world.invite_at(1, "1005", "1006");
     assert_eq!(refused, Reply::CallRefused(Cause::NOT_REGISTERED));
     assert_eq!(world.cdrs().len(), 1);
@@ -209,7 +209,7 @@ fn strangers_at_one_source_have_five_calls_over_all_nodes() {
     assert!(taken.iter().all(is_taken), "{taken:?}");
     restarts_equal(&world);
     let before = (world.cdrs().len(), world.events().len());
-    // The same customer of a provider has many addresses.
+    // One IPv6 subscriber has a whole /64.
     let sixth = call(&mut world, "2001:db8::2", 5);
     assert_eq!(sixth, Reply::CallRefused(Cause::STRANGERS));
     assert_eq!((world.cdrs().len(), world.events().len()), before);

@@ -1,4 +1,4 @@
-//! Limits of calls outside: none is exceeded by one, on whichever node the calls are and whichever dies.
+//! Outbound call limits are never exceeded, across nodes and through failover.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ use crate::pbx::transfer::{refer, talk};
 use crate::site::{address, site, tenant};
 use crate::trunk::channels::{A1, Step, is_out, play, refused_with, restarts_equal, rung, step, two_trunks};
 
-/// Trunks `a` and `b`, and these limits.
+/// A world with trunks `a` and `b`; `change` sets the limits.
 fn limited(change: impl FnOnce(&mut Site)) -> World {
     let mut site = two_trunks(60);
     change(&mut site);
@@ -51,7 +51,7 @@ fn spending(world: &World, payer: Payer) -> SpendingRow {
     row.unwrap_or_else(|| SpendingRow::new(key.0, key.1))
 }
 
-/// The limits that have refused or ended calls, by those who pay.
+/// The limit hits, by payer.
 fn hits(world: &World) -> Vec<(Payer, Limit)> {
     world.state(|state| {
         let rows = state.spending.values();
@@ -63,7 +63,7 @@ fn hits(world: &World) -> Vec<(Payer, Limit)> {
     })
 }
 
-/// A line of a site, the payer who is limited by it, and the limit.
+/// A configuration change, the payer it limits, and the limit.
 type Limited = (fn(&mut Site), Payer, Limit);
 
 #[test]
@@ -102,7 +102,7 @@ fn each_limit_refuses_the_third_call() {
         if matches!(payer, Payer::Extension(_)) {
             world.call("1002", "85550");
         }
-        // The first one never talked.
+        // The first call was never answered.
         world.leaves(first);
         let again = world.invite_at(2, "1001", "85550");
         let is_open = matches!(again, Reply::Call { .. });
@@ -178,7 +178,7 @@ fn talk_ends_within_its_last_minute_after_a_tone() {
     assert_eq!(hits(&world), [(payer("1001"), Limit::MinutesPerDay)]);
     let next = world.invite_at(1, "1001", "85550");
     assert_eq!(refused_with(&next), Cause::LIMIT);
-    // It is afternoon, and the next day has minutes of its own.
+    // It is afternoon, so ten hours later the daily quota has reset.
     world.advance(10 * 3_600_000);
     world.call("1001", "85550");
 }
@@ -213,7 +213,7 @@ fn limits_hold_while_nodes_die() {
     let owner = world.row(call).owner;
     world.node_down(owner.0, 1);
     world.run();
-    // It rings anew, and is one call at once. The lost attempt has taken one of the minutes.
+    // The redial counts as the same concurrent call, but the lost attempt has used one minute.
     let leg = world.leg(call, is_out).id;
     assert_eq!(spending(&world, payer("1001")).calls, 1);
     let other = world.invite_at(2, "1002", "85550");
@@ -233,7 +233,7 @@ fn limits_hold_while_nodes_die() {
     restarts_equal(&world);
 }
 
-/// A call outside that a node proposes.
+/// An outbound call from 1001, arriving at service address `at`.
 fn arrives(world: &World, at: u8) -> Command {
     let row = world.state(|state| state.addresses[&address(at)].clone());
     Command::CallArrived(CallArrived {
@@ -383,7 +383,7 @@ fn emergency_calls_pass_every_limit() {
 
 #[test]
 fn new_limits_hold_for_talks_under_way() {
-    // The trunk may have counted the talk already.
+    // The trunk may have counted the call already.
     for before in [None, Some(5)] {
         let mut world = limited(|site| of_trunk(site, "a").calls = before);
         let call = world.call("1001", "85550");
@@ -430,7 +430,7 @@ fn next_attempt_of_a_call_is_no_further_call() {
     let row = spending(&world, payer("1001"));
     let begun = row.calls_last_hour(TimeMs(world.now));
     assert_eq!((row.calls, begun, row.day.minutes), (1, 1, 1));
-    // The next destination says nothing at all.
+    // The next destination does not respond.
     let leg = world.leg(call, is_out).id;
     world.observe(call, vec![crate::harness::says_nothing(leg)]);
     assert_ne!(world.leg(call, is_out).id, leg);
@@ -438,7 +438,7 @@ fn next_attempt_of_a_call_is_no_further_call() {
     assert_eq!((row.calls, row.day.minutes), (1, 1));
 }
 
-/// Something that happens to calls with limits.
+/// A random event of the property test.
 #[derive(Clone, Debug)]
 enum Event {
     Step(Step),
@@ -454,12 +454,12 @@ fn event() -> impl Strategy<Value = Event> {
     ]
 }
 
-/// The bill of the carriers: when each talk began with its call, was answered, and went on last.
+/// The carriers' billing view: each answered leg's call, and its start, answer and end (or current) time.
 #[derive(Default)]
 struct Carriers(BTreeMap<LegId, (CallId, TimeMs, TimeMs, TimeMs)>);
 
 impl Carriers {
-    /// Looks at all legs outside; true if at most so many are up or ring over each trunk.
+    /// Records all trunk legs. Returns whether no trunk has more than `max` live ones.
     fn look(&mut self, world: &World, most: usize) -> bool {
         world.state(|state| {
             let mut calls: BTreeMap<String, usize> = BTreeMap::new();

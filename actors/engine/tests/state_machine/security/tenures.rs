@@ -1,4 +1,4 @@
-//! Names that change hands: each holder keeps its own voicemail, forwarding, callbacks and tokens.
+//! Reused names: each owner keeps its own voicemail, forwarding, callbacks and tokens.
 
 use strowger_model::acd::callback::CallbackState;
 use strowger_model::command::{Action, Reply};

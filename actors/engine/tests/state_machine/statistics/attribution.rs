@@ -1,4 +1,4 @@
-//! Campaign calls belong to their queue, receivers of transfers are attributed, and API outcomes are kept.
+//! Attribution of campaign calls to queues and of transfers to their recipients, and outcomes set through the API.
 
 use std::collections::BTreeSet;
 
@@ -58,7 +58,7 @@ pub fn world_with(change: impl FnOnce(&mut Site, &mut CampaignSpec)) -> World {
     world
 }
 
-/// Amy talks for a minute. Returns the call, the customer's leg and hers.
+/// Connects a customer to Amy for a minute. Returns the call, the customer's leg and hers.
 pub fn connect(world: &mut World, is_campaign: bool) -> (CallId, LegId, LegId) {
     let call = if is_campaign {
         tasks::add(world, CUSTOMER);
@@ -77,7 +77,7 @@ fn act(world: &mut World, call: CallId, action: Action) {
     answer_all(world, call);
 }
 
-/// Acme's orders in its statistics and in its statement.
+/// Acme's order count, according to its statistics and to its statement.
 fn orders(world: &World) -> (u64, u64) {
     let subjects = [Subject::Queue("support".into()), Subject::Client("acme".into())];
     let quarters = subjects.iter().flat_map(|subject| world.outcomes(subject));

@@ -1,4 +1,4 @@
-//! The figures of a day, counted by hand: callers, offers, times of agents, quarters.
+//! Statistics counters against known values: callers, offers, agent times and 15-minute intervals.
 
 use strowger_model::call::Cause;
 use strowger_model::command::Action;
@@ -102,7 +102,7 @@ fn a_missed_offer_is_counted_for_queue_and_agent() {
     }
 }
 
-/// Amy serves a caller: the call, and amy's leg.
+/// Connects a caller to Amy. Returns the call and her leg.
 fn served_by_amy() -> (World, CallId, LegId) {
     let mut site = site();
     site.parking.insert("701".to_string(), ParkSpec::default());
@@ -118,7 +118,7 @@ fn served_by_amy() -> (World, CallId, LegId) {
     (world, call, amy)
 }
 
-/// How often amy has passed a caller on, as counted for her and for the queue.
+/// The transfer counts of Amy and of the queue.
 fn transfers(world: &World) -> (u64, u64) {
     let (own, queue) = (world.agent_figure("amy"), world.figure("support"));
     (own.transfers, queue.transfers)
@@ -151,7 +151,7 @@ fn caller_passed_on_without_a_question_is_counted_once() {
 
 #[test]
 fn caller_passed_on_after_a_question_is_counted_once() {
-    // Amy asks a colleague, is called by one, or asks another queue, where dan answers.
+    // Amy consults a colleague, is called by one, or consults another queue, where Dan answers.
     for (from, to) in [("1001", "1002"), ("1002", "1001"), ("1001", "4009")] {
         for asks_in_first in [true, false] {
             let (mut world, call, amy) = served_by_amy();

@@ -63,7 +63,7 @@ fn transferred(world: &mut World, from: &str, times: (u64, u64)) -> CallId {
     call
 }
 
-/// The totals of a day, as its script has them.
+/// The totals implied by the generated steps.
 #[derive(Default)]
 struct Expected {
     amy: StatsCounters,
@@ -137,7 +137,7 @@ fn play(world: &mut World, expected: &mut Expected, from: &str, (kind, wait_ms, 
     world.advance(WRAP_MS);
 }
 
-/// The figures that come from calls.
+/// The counters that derive from calls.
 fn of_calls(tally: &StatsCounters) -> [u64; 11] {
     [
         tally.answered,

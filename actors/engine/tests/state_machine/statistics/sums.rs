@@ -1,4 +1,4 @@
-//! Records, figures and quarters add up after every entry of a random day.
+//! Checks that CDRs, statistics and intervals agree after every entry of a random workload.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use strowger_state::State;
 
 use crate::harness::World;
 
-/// Rules that hold after every entry, beside the state's own invariants.
+/// Invariants that hold after every entry, beyond those the state checks itself.
 pub fn check(world: &World) {
     let cdrs = world.cdrs();
     let recorded: BTreeSet<CallId> = cdrs.iter().map(|cdr| cdr.call).collect();
@@ -23,13 +23,13 @@ pub fn check(world: &World) {
     world.state(|state| {
         // Agents who answered too late still hear the late-answer notice.
         let too_late = state.calls.values().filter(|call| call.recorded);
-        // An offer of a callback leaves no record.
+        // A callback offer produces no CDR.
         let too_late = too_late.filter(|call| call.callback.is_none() || call.attempt > 0);
         let too_late: BTreeSet<CallId> = too_late.map(|call| call.id).collect();
         let live = state.calls.values();
         let live = live.filter(|call| call.callback.is_none() && !call.recorded);
         let all = world.arrived.len() + world.refused;
-        // Attempts of callbacks have no arrival.
+        // Callback attempts have no arrival.
         let own = cdrs.iter().filter(|cdr| cdr.callback.is_none());
         assert_eq!(own.count() + live.count(), all, "a call left no record");
         let mut live = state.calls.keys();
@@ -40,7 +40,7 @@ pub fn check(world: &World) {
         outcomes_add_up(world, &cdrs);
         for row in state.addresses.values() {
             let up = |node: NodeId| state.nodes.get(&node).is_some_and(|node| node.up);
-            // Only an address that no running node can have is without a holder.
+            // An address is unassigned only if no running node can hold it.
             let mut running = state.nodes.values().filter(|node| node.up);
             let kept = match row.holder {
                 Some(holder) => up(holder) && !row.barred.contains_key(&holder),
@@ -51,8 +51,8 @@ pub fn check(world: &World) {
     });
 }
 
-/// The parts of a call add up to its talk, unless it was passed on: then phones rang in between. A talk
-/// of several has a part for each of them.
+/// A call's segments add up to its talk time, except after a transfer (ringing in between) or in a conference (one
+/// segment per party).
 fn segments_add_up(cdr: &CdrRow) {
     let ms = |one: &Segment| one.to.expect("a record has no open part").since(one.from);
     let is_talk = |one: &&Segment| matches!(one.kind, SegmentKind::Talk | SegmentKind::Hold);
@@ -65,7 +65,7 @@ fn segments_add_up(cdr: &CdrRow) {
     }
 }
 
-/// Figures are the sums of the records and of the live calls, to the digit.
+/// Queue statistics equal the sums over CDRs and live calls exactly.
 fn figures_match_records(state: &State, cdrs: &[CdrRow]) {
     for ((_, subject), figure) in &state.figures {
         let Subject::Queue(queue) = subject else {
@@ -106,8 +106,8 @@ fn figures_match_records(state: &State, cdrs: &[CdrRow]) {
     }
 }
 
-/// The facts noted in records and on live calls add up to the figures, to the digit. Those that no call has
-/// are left out: times of agents, and offers, since a callback that only rings at an agent leaves no record.
+/// The events on CDRs and live calls add up to the statistics exactly. Excludes counters that no call carries: agent
+/// times, and offers, since a callback that only rings an agent produces no CDR.
 fn facts_add_up(state: &State, cdrs: &[CdrRow]) {
     let of_calls = |tally: &StatsCounters| StatsCounters {
         offers: 0,
@@ -138,8 +138,8 @@ fn facts_add_up(state: &State, cdrs: &[CdrRow]) {
     }
 }
 
-/// Each call counts once with its outcome for an agent, and once for a queue if one has brought it there: in the quarter
-/// of an hour in which the call ended.
+/// Each outcome counts once for the agent, and once for the queue if there was one, in the interval in which the call
+/// ended.
 fn outcomes_add_up(world: &World, cdrs: &[CdrRow]) {
     let mut told: BTreeMap<Vec<u8>, OutcomeCounters> = BTreeMap::new();
     for cdr in cdrs {
@@ -166,7 +166,7 @@ fn count_answers(state: &State, cdrs: &[CdrRow], is_match: fn(&CountedFact) -> b
     own.map(|_| 1).sum()
 }
 
-/// The talks of a record, with the last one, which its own fields speak of.
+/// All handling periods of a CDR, including the last one, which the CDR's own fields describe.
 fn stays(cdr: &CdrRow) -> Vec<Talk> {
     let mut talks: Vec<Talk> = cdr.transferred_talks().cloned().collect();
     let last = Talk {
@@ -183,8 +183,7 @@ fn stays(cdr: &CdrRow) -> Vec<Talk> {
     talks
 }
 
-/// The quarters of each queue and agent add up to its live figures, to the digit, and
-/// agents' share of the answers to that of the queues.
+/// The intervals of each subject add up to its live statistics exactly, and agents' answers reconcile with the queues'.
 fn quarters_add_up(world: &World, state: &State, cdrs: &[CdrRow]) {
     let (mut by_queues, mut by_agents) = (0, 0);
     for ((_, subject), row) in &state.figures {

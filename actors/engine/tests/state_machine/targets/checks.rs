@@ -25,7 +25,7 @@ fn goal() -> Goal {
     Goal { metric: Metric::Abandonment, permille: 400, min_sample: 3, ..Goal::default() }
 }
 
-/// 4008 leads to `old`, 4077 through `front`. `new` falls back to `old`.
+/// 4008 routes to `old` directly, 4077 via `front`. `new` falls back to `old`.
 fn canary_site(percent: u64, is_sticky: bool) -> Site {
     let mut site = site();
     let queue = FlowStep::Go(IvrTarget::To(Target::Queue("support".into())));
@@ -61,7 +61,7 @@ fn press(world: &mut World, call: CallId) {
     world.run();
 }
 
-/// A whole call in the IVR. True if it got the candidate.
+/// Runs a whole IVR call. Returns whether it got the candidate.
 fn visit(world: &mut World, from: &str, gives_input: bool) -> bool {
     let call = world.call(from, "4008");
     let is_candidate = script(world, call) == flow("new");

@@ -32,8 +32,7 @@ fn trunk(hosts: &[&str], channels: u32) -> TrunkSpec {
     }
 }
 
-/// Trunk `a` with two destinations and trunk `b` with one; `9` leads to `a`, then `b`;
-/// `8` to `a` alone.
+/// Trunk `a` with two destinations and trunk `b` with one. Prefix `9` routes to `a`, then `b`; `8` to `a` only.
 pub fn two_trunks(channels: u32) -> Site {
     let mut site = site();
     let hosts_a = ["127.0.0.81", "127.0.0.82"];
@@ -339,7 +338,7 @@ fn channels_of_a_dead_node_become_free_again() {
     let mut world = World::with_site(two_trunks(3));
     let lost = [talking_at(&mut world, 2, "1001"), talking_at(&mut world, 2, "1002")];
     let kept = talking_at(&mut world, 3, "1003");
-    // No other node can have the addresses, and calls do not move to other addresses.
+    // No other node can hold the addresses, and calls do not move to other addresses.
     for call in lost {
         let address = world.row(call).address;
         world.bar(address, &[1, 3]);
@@ -411,7 +410,7 @@ fn a_site_applied_again_keeps_what_is_in_use_and_counted() {
     assert_eq!(refused_with(&full), Cause::CONGESTION);
 }
 
-/// A random event around trunks.
+/// A random trunk event.
 #[derive(Clone, Debug)]
 pub enum Step {
     Out { at: u8, to: u8 },

@@ -1,4 +1,4 @@
-//! Destinations of trunks that die and come back: known from checks, learnt from calls.
+//! Reachability of trunk destinations, from qualify probes and from call results.
 
 use std::net::SocketAddr;
 
@@ -39,7 +39,7 @@ fn reach(world: &World) -> TrunkReachability {
     world.state(|state| state.trunk_reachability(&(tenant(), "a".into())))
 }
 
-/// Where a call goes first.
+/// The first destination that a call tries.
 fn way(world: &mut World, number: &str) -> String {
     let call = world.call("1001", number);
     let way = rung(world, call);
@@ -147,7 +147,7 @@ fn next_address_gets_the_last_channel_of_a_trunk() {
     assert_ne!(world.leg(call, is_out).id, leg, "a second attempt");
 }
 
-/// How long the destination that rings may say nothing: until the next is tried, and in all.
+/// The response timeouts of a call's first trunk leg: until failover, and in total.
 fn patience(world: &mut World, number: &str) -> (u64, Option<u64>) {
     let call = world.call("1001", number);
     let leg = world.leg(call, is_out);

@@ -1,5 +1,5 @@
-//! Trunks that register at their carrier: the address that is registered, and what a registration
-//! means for calls. And the address of a router in front of the exchange, which carriers know.
+//! Trunks that register with their carrier: the registered address and its effect on routing. Also the site's public
+//! NAT address.
 
 use std::net::IpAddr;
 
@@ -32,7 +32,7 @@ fn registering(auth: TrunkAuth) -> Site {
     site
 }
 
-/// A report of the node that keeps the registration.
+/// A status report from the node that maintains the registration.
 fn seen(world: &World, is_up: bool, is_failing: bool) -> RegistrarReport {
     let address = world.state(|state| state.registration_address(&telco()));
     let address = address.expect("a node holds one");
@@ -64,7 +64,7 @@ fn told(world: &World, kind: &str) -> usize {
     events.iter().filter(|event| event.kind == kind).count()
 }
 
-/// Where a call goes first.
+/// The first destination that a call tries.
 fn way(world: &mut World) -> String {
     let call = world.call("1001", "95550");
     let way = rung(world, call);
@@ -88,7 +88,7 @@ fn calls_use_a_trunk_last_that_is_not_registered() {
         assert_eq!(way(&mut world), A1);
         let again = Copy::restored(&world.copy.rows);
         assert_eq!(again.words(), world.copy.words());
-        // A refresh that fails is no event while the registrar still has the address.
+        // A failed refresh emits no event while the registration is still valid.
         report(&mut world, true, true);
         assert_eq!(told(&world, "trunk.registered"), 1);
         assert_eq!(told(&world, "trunk.unregistered"), 1);
@@ -139,7 +139,7 @@ fn an_account_leaves_with_its_password_and_registration() {
     world.propose(Command::SiteApply(apply));
     report(&mut world, true, false);
     assert_eq!(world.copy.rows.get(Table::Secret, &key), Some(vec![7]));
-    // Another limit changes nothing about the account; another user does.
+    // A new channel limit keeps the registration; a new user name resets it.
     let mut site = registering(TrunkAuth::Register);
     let trunk = |site: &mut Site| site.trunks.remove(&telco().1).expect("there");
     let mut spec = trunk(&mut site);

@@ -1,5 +1,5 @@
-//! Beside another exchange: numbers of the site that lead outside, callers over a trunk who call
-//! outside themselves, and a number that moves here and back.
+//! Coexistence with a legacy PBX: numbers with external targets, transit calls between trunks, and migrating a number
+//! in both directions.
 
 use std::sync::Arc;
 
@@ -16,8 +16,8 @@ const OLD: &str = "sip:1050@127.0.0.81:5060";
 const OLD_RESERVE: &str = "sip:1050@127.0.0.82:5060";
 const MOBILE: &str = "sip:01711234@127.0.0.83:5060";
 
-/// The exchange `old`, which has numbers that begin with 1, and the carrier `out`. Callers from `old`
-/// may call outside. 1050 is still at the old exchange, and 4100 leads to a mobile phone.
+/// The legacy PBX `old`, whose numbers begin with 1, and the carrier `out`. Callers from `old` may dial out. 1050 is
+/// still on the legacy PBX, and 4100 routes to a mobile.
 fn beside_old() -> Site {
     let mut site = site();
     let trunk = |hosts: &[&str]| TrunkSpec {
@@ -57,7 +57,7 @@ fn world() -> World {
     world
 }
 
-/// The URIs dialled beyond trunks, in order.
+/// The URIs dialled over trunks, in order.
 fn dialled(world: &World, call: CallId) -> Vec<String> {
     let legs = world.row(call).legs.into_iter();
     let beyond = legs.filter(|leg| matches!(leg.role, LegRole::Trunk(..)));
@@ -77,11 +77,11 @@ fn who_reaches_which_number_outside() {
         ("via-old", "4100", "out to 01711234"),
         ("via-old", "112", "emergency"),
         ("via-old", "*11", "404 cause 1"),
-        // The old exchange has these itself.
+        // These numbers belong to the legacy PBX itself.
         ("via-old", "1050", "404 cause 3"),
         ("via-old", "1051", "404 cause 1"),
         ("via-out", "1050", "out to 1050"),
-        // Back over the trunk from which it comes, but to another number.
+        // Hairpin over the same trunk, to a different number.
         ("via-out", "4100", "out to 01711234"),
         ("via-out", "1051", "404 cause 1"),
         ("via-out", "030123", "404 cause 1"),
@@ -204,7 +204,7 @@ fn emergency_call_never_goes_back() {
     }
     let mut world = World::with_site(site);
     let talk = world.call("via-old", "4008");
-    // Every channel of the old exchange is in use, as far as we know.
+    // By our count, every channel of the legacy PBX is in use.
     let call = world.call("via-old", "112");
     let rung = "sip:112@127.0.0.83:5060";
     assert_eq!(dialled(&world, call), [rung]);
@@ -224,7 +224,7 @@ fn number_shown_outside_is_one_of_the_house() {
         (fixed, "+4930123450", "4100", "+49305550"),
         (own(0, "+4930555"), "+4930123450", "4100", "+49305554100"),
         (own(0, "+4930555"), "1001", "4100", "+49305551001"),
-        // Somebody at the old exchange calls outside.
+        // A transit call from the legacy PBX.
         (own(4, "+49305551"), "via-old", "030123", "+49305551old"),
     ] {
         let mut site = beside_old();
@@ -243,7 +243,7 @@ fn extension_shows_a_number_of_its_own_outside() {
     let own = "+4930555020".to_string();
     for (rule, shown) in [
         (CallerId::Fixed("+49305550".to_string()), own.as_str()),
-        // Another exchange of the house knows the extension.
+        // A tie line to another internal PBX carries the extension number.
         (CallerId::default(), "1001"),
     ] {
         let mut site = beside_old();

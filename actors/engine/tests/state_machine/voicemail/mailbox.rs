@@ -1,4 +1,4 @@
-//! Mailboxes: which callers come there, what is kept, and how an owner or an agent hears it.
+//! Voicemail: deposit, storage, and retrieval by owners and agents.
 
 mod office;
 
@@ -65,7 +65,7 @@ pub fn counts(world: &World, name: &str) -> (usize, usize) {
     (new, heard)
 }
 
-/// The sound that the caller hears in a mailbox.
+/// The mailbox audio being played to the caller.
 pub fn heard(world: &World, call: CallId) -> MailboxAudio {
     let row = world.row(call);
     let caller = row.caller().expect("there is a caller").id;
@@ -82,7 +82,6 @@ fn words<const N: usize>(words: [VoicemailPrompt; N]) -> MailboxAudio {
     MailboxAudio::Words(Language::En, words.to_vec())
 }
 
-/// The caller answers the present prompt.
 fn answers(world: &mut World, call: CallId, answer: MenuAnswer) {
     let row = world.row(call);
     let (prompt, _) = row.prompt().expect("the caller is in a mailbox");
@@ -97,7 +96,7 @@ fn press(world: &mut World, call: CallId, key: char) {
     answers(world, call, MenuAnswer::Key(key));
 }
 
-/// Two nodes have what the caller has spoken, or not.
+/// Reports the recording as stored, with or without a second replica.
 fn saved(world: &mut World, call: CallId, is_safe: bool) {
     let row = world.row(call);
     let recording = row.replicating_recording().expect("it is to be saved").recording;
@@ -107,7 +106,7 @@ fn saved(world: &mut World, call: CallId, is_safe: bool) {
     world.run();
 }
 
-/// Somebody speaks for so long behind the greeting, and hangs up.
+/// Records a message of `ms` after the greeting, and hangs up.
 pub fn leaves_message(world: &mut World, from: &str, to: &str, ms: u64) -> CallId {
     let call = world.call(from, to);
     if world.word(call) == "ringing" {
@@ -120,7 +119,7 @@ pub fn leaves_message(world: &mut World, from: &str, to: &str, ms: u64) -> CallI
     call
 }
 
-/// Reports whether the messages that await screening are silent.
+/// Reports the result of every pending silence check.
 pub fn screen(world: &mut World, is_silent: bool) {
     let pending: Vec<_> =
         world.state(|state| state.messages.values().filter(|row| row.is_unscreened).map(|row| row.id).collect());
@@ -130,7 +129,6 @@ pub fn screen(world: &mut World, is_silent: bool) {
     world.run();
 }
 
-/// Rows of recordings, whose sound the nodes keep.
 fn sounds(world: &World) -> usize {
     let rows = &world.copy.rows;
     rows.scan(Table::Recording, &[], None, usize::MAX).len()
@@ -150,7 +148,7 @@ fn a_message_is_saved_once_two_nodes_have_it() {
         let tape = world.seen[&call].tape.clone().expect("it is recorded");
         assert_eq!(tape.customers.len() + tape.others.len(), 1);
         world.advance(5_000);
-        // Another key than # does not end the message.
+        // Only # ends the message.
         press(&mut world, call, '5');
         assert!(world.row(call).caller_recording().is_some());
         press(&mut world, call, '#');
@@ -217,7 +215,7 @@ fn an_owner_speaks_a_greeting_that_callers_hear() {
     let mut world = world();
     let call = world.call("1002", "*97");
     let mut spoken = Vec::new();
-    // Nobody can say that the second one is safe, so the first one stays.
+    // The second greeting is not replicated, so the first one stays.
     for (is_safe, told) in [(true, VoicemailPrompt::GreetingSaved), (false, VoicemailPrompt::Refused)] {
         press(&mut world, call, '9');
         assert_eq!(heard(&world, call), words([VoicemailPrompt::Speak]));
@@ -236,7 +234,7 @@ fn an_owner_speaks_a_greeting_that_callers_hear() {
     world.advance(limits::NO_ANSWER_MS);
     assert_eq!(heard(&world, call), MailboxAudio::Spoken(spoken[0]));
     world.leaves(call);
-    // Without it callers hear the usual one again.
+    // Removing it restores the default greeting.
     let change = |change| Command::Message { tenant: tenant(), message: spoken[0], change };
     let passed_on = change(VoicemailChange::PassOn("1001".into()));
     assert!(matches!(world.propose(passed_on), Reply::Refused(_)));
@@ -276,7 +274,7 @@ fn wrong_pins_close_a_mailbox_at_other_phones_for_an_hour() {
             world.leaves(call);
         }
     }
-    // The mailbox takes none from others, and the phone may not try at another mailbox.
+    // The mailbox is locked for other phones, and the guessing phone for other mailboxes.
     for (from, to) in [("1006", "*971002"), ("1005", "*971001")] {
         let call = world.call(from, to);
         assert!(!world.is_live(call), "{from} to {to}");
@@ -317,7 +315,7 @@ fn the_sender_is_called_back_as_phones_dial() {
         international_prefix: "00".to_string(),
         ..Numbering::default()
     };
-    // Behind the digit for an outside line, and as inside the country.
+    // With an outside-line prefix, and in national format.
     for (strip, numbering, dialled) in [(1, Numbering::default(), "+4930555"), (0, country, "030555")] {
         let mut site = house();
         site.numbering = numbering;
@@ -439,7 +437,7 @@ fn a_full_mailbox_takes_none_and_strangers_fill_half_of_it() {
     for _ in 1..half {
         leaves_message(&mut world, stranger, "5000", 2_500);
     }
-    // Two come at the same time, and there is room for one.
+    // Two concurrent callers, with room for one message.
     let [last, late] = [(); 2].map(|()| world.call(stranger, "5000"));
     answers(&mut world, last, MenuAnswer::Silence);
     assert_eq!(heard(&world, last), MailboxAudio::Tone);
@@ -479,7 +477,7 @@ fn one_extension_fills_a_quarter_of_a_mailbox() {
         let call = world.call(from, "5000");
         assert_eq!(heard(&world, call), words([hears]));
     }
-    // Neither do its messages get there by way of another mailbox.
+    // Forwarding from another mailbox does not bypass the quota.
     leaves_message(&mut world, "1003", "1001", 2_500);
     let own = mailbox("1001");
     let left = world.state(|state| state.voicemails_in(&own).next().map(|row| row.id));
@@ -526,7 +524,7 @@ fn a_message_is_mailed_once_if_the_site_names_an_address() {
     assert_eq!(world.propose(passed_on), Reply::Done);
     let still_due = [(other, "anna@example.com".to_owned())];
     assert_eq!(due(&world), still_due);
-    // It was sent from another mailbox just before it came here.
+    // A late confirmation for the previous mailbox does not count.
     let late = VoicemailChange::Mailed("support".into());
     assert_eq!(world.propose(change(other, late)), Reply::Done);
     assert_eq!(due(&world), still_due);
@@ -534,7 +532,7 @@ fn a_message_is_mailed_once_if_the_site_names_an_address() {
     assert!(due(&world).is_empty());
 }
 
-/// How many messages of a mailbox have lost their sound.
+/// The number of messages in a mailbox whose audio is lost.
 fn lost(world: &World, name: &str) -> usize {
     let mailbox = mailbox(name);
     world.state(|state| {
@@ -543,7 +541,7 @@ fn lost(world: &World, name: &str) -> usize {
     })
 }
 
-/// The call in which an agent is asked to call back.
+/// The call that offers a callback to an agent.
 fn offer(world: &World) -> CallId {
     let offer = world.state(|state| {
         let mut rows = state.callbacks.values();
@@ -552,7 +550,7 @@ fn offer(world: &World) -> CallId {
     offer.expect("bob is asked")
 }
 
-/// The announcement that is due for the agent in this call.
+/// The announcement to be played to the agent in this call.
 fn told(world: &World, call: CallId) -> Option<Announcement> {
     let row = world.row(call);
     match row.steady_audio(row.caller()?) {
@@ -568,7 +566,7 @@ fn message_without_sound_stays_new_and_its_owner_is_told() {
     let call = world.call("1002", "*97");
     answers(&mut world, call, MenuAnswer::Silence);
     let mut sounds = Vec::new();
-    // The nodes that have it are off, and later they are removed.
+    // First the replica nodes are down, then they are removed.
     for is_lost in [false, true] {
         press(&mut world, call, '1');
         let MailboxAudio::Spoken(sound) = heard(&world, call) else {
@@ -583,12 +581,12 @@ fn message_without_sound_stays_new_and_its_owner_is_told() {
         assert_eq!(counts(&world, "1002"), (1, 0));
         assert_eq!(lost(&world, "1002"), usize::from(is_lost));
     }
-    // An impatient owner has not heard it either.
+    // Skipping ahead does not mark it as played either.
     press(&mut world, call, '1');
     press(&mut world, call, '2');
     assert_eq!(counts(&world, "1002"), (1, 0));
     world.leaves(call);
-    // The folder of an old machine is put back.
+    // An old node's data directory is restored.
     let copy = AudioReplica { recording: sounds[0], samples: Some(24_000) };
     let found = Command::RecordingCopies { node: NodeId(1), copies: vec![copy] };
     assert_eq!(world.propose(found), Reply::Done);
@@ -654,7 +652,7 @@ fn agent_hears_that_no_sound_is_there_before_the_customer_rings() {
     }
 }
 
-/// Bob hears the message of a caller whom the exchange does not call, in this call and on this leg.
+/// Plays Bob a message whose caller cannot be called back. Returns the offer's call and his leg.
 fn hears_uncalled(from: &str) -> (World, CallId, LegId) {
     let mut site = house();
     site.routes[0].strip = 1;
@@ -683,7 +681,7 @@ fn message_is_done_when_an_agent_hangs_up_near_its_end() {
         world.ends(offer, leg, Cause::NORMAL);
         let counted = if is_done { (0, 1) } else { (1, 0) };
         assert_eq!(counts(&world, "support"), counted, "{heard_ms} ms");
-        // Otherwise somebody else is asked.
+        // Otherwise the next agent gets the offer.
         let asked = world.state(|state| {
             let rows = state.callbacks.values();
             let agents = rows.map(|row| row.state.agent().cloned());
@@ -696,7 +694,7 @@ fn message_is_done_when_an_agent_hangs_up_near_its_end() {
 
 #[test]
 fn agent_hears_a_message_whose_caller_cannot_be_called() {
-    // A number that is closed, and one that is only claimed.
+    // A barred number, and an unverified one.
     for from in ["+33555", "claims +4930555"] {
         let (mut world, offer, leg) = hears_uncalled(from);
         world.observe(offer, vec![Observation::Confirmed { leg }]);

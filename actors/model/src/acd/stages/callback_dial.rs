@@ -30,7 +30,7 @@ impl StageView for CallbackDial {
         near.map_or(Audio::Silence, Audio::Bridge)
     }
 
-    /// The callback begins another attempt instead.
+    /// The callback is retried instead.
     fn survives_failover(&self, _call: &CallRow) -> bool {
         false
     }
@@ -44,7 +44,8 @@ impl StageView for CallbackDial {
 pub type Anchor = (IpAddr, u32, NodeId);
 
 impl CallRow {
-    /// The number that calls, and the one that is called, as [`CdrRow::calling_and_called`](crate::call::cdr::CdrRow::calling_and_called) has them.
+    /// The calling and called numbers, as in
+    /// [`CdrRow::calling_and_called`](crate::call::cdr::CdrRow::calling_and_called).
     pub fn calling_and_called(&self) -> (&str, &str) {
         match self.callback {
             Some(_) => (&self.to, &self.from.number),
@@ -52,7 +53,7 @@ impl CallRow {
         }
     }
 
-    /// A call to reach the customer of a callback, without legs yet.
+    /// A new call to a callback's customer, without legs yet.
     pub fn for_callback(
         row: &CallbackRow,
         id: CallId,

@@ -10,7 +10,7 @@ impl StageView for CallbackOffer {
         CallState::Offered
     }
 
-    /// The callback is offered anew instead.
+    /// The callback is offered again instead.
     fn survives_failover(&self, _call: &CallRow) -> bool {
         false
     }

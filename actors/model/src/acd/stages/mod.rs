@@ -1,4 +1,4 @@
-//! ACD: the audio and call state of each stage. The engine has their reactions to events.
+//! The audio and call state of each ACD stage. The engine has their event handlers.
 
 pub mod callback_dial;
 mod callback_offer;

@@ -5,7 +5,7 @@ use crate::call::stages::StageView;
 use crate::call::{CallRow, LegRow, QueueEntry};
 use crate::call_state::CallState;
 
-/// The caller waits; the row's visit says where, and which agents are being rung.
+/// The caller is queued. The row's queue entry has the queue and the current offers.
 pub struct Waiting;
 
 impl StageView for Waiting {
@@ -32,8 +32,8 @@ pub(crate) fn waiting_audio(row: &CallRow, observed: &CallObserved) -> Audio {
     }
 }
 
-/// A queue's audio for a caller: an advert that the caller asked for, an announcement, or music. A queue without
-/// music is silent until an agent rings, except for a transferred caller.
+/// A queue's audio for a caller: a requested advert, an announcement, or music. A queue without music is silent until
+/// an agent rings, except for a transferred caller.
 fn queue_audio(row: &CallRow, visit: &QueueEntry, observed: &CallObserved) -> Audio {
     match (visit.advert, observed.say) {
         (Some(advert), _) if observed.adverts < visit.adverts => Audio::Advert(advert),

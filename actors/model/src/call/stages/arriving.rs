@@ -17,14 +17,14 @@ impl StageView for AwaitingAck {
 }
 
 impl CallRow {
-    /// The leg of a caller who enters a queue as soon as the ACK has come.
+    /// The leg of a caller who enters a queue when the ACK arrives.
     pub fn leg_awaiting_ack(&self) -> Option<LegId> {
         let first = self.caller();
         let first = first.filter(|_| matches!(self.stage, Stage::Arriving(_)));
         first.map(|first| first.id)
     }
 
-    /// Answers a caller, who then goes `to` a queue with the ACK.
+    /// Answers the caller, who enters the queue in `next` when the ACK arrives.
     pub fn await_ack(&mut self, to: AwaitingAck) {
         self.stage = Stage::Arriving(to);
         self.answer_first_leg();

@@ -21,7 +21,7 @@ impl StageView for Bridged {
 
     fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
         match whisper_to_play(call, observed) {
-            // While the agent hears the announcement, the caller goes on hearing the queue's audio.
+            // During the agent's whisper announcement, the caller still hears the queue's audio.
             Some(_) if call.is_caller_leg(leg) => waiting_audio(call, observed),
             Some(announcement) if call.whisper_leg() == Some(leg.id) => Audio::Whisper(announcement),
             _ => bridged_audio(call, leg),
@@ -41,7 +41,7 @@ impl StageView for Bridged {
     }
 }
 
-/// The audio for a leg of a bridge: the other leg, unless one of the two holds.
+/// The audio for a bridged leg: the other leg, unless either is on hold.
 fn bridged_audio(row: &CallRow, leg: &LegRow) -> Audio {
     match row.peers(leg.id).next() {
         _ if leg.held => Audio::Silence,

@@ -1,4 +1,4 @@
-//! Failure treatment: the methods of the call's row.
+//! Failure treatment methods of call rows.
 
 use crate::call::CallRow;
 use crate::ivr::speech::Language;

@@ -1,4 +1,4 @@
-//! The audio and call state of each stage. The engine has their reactions to events.
+//! The audio and call state of each stage. The engine has their event handlers.
 
 mod announcement;
 mod arriving;
@@ -15,7 +15,7 @@ use crate::call::stage::Stage;
 use crate::call::{CallRow, LegRow};
 use crate::call_state::CallState;
 
-/// What follows from a stage's data alone, without the rest of the state.
+/// The properties of a stage that do not depend on the rest of the state.
 pub trait StageView {
     fn state(&self, call: &CallRow) -> CallState;
 
@@ -28,10 +28,10 @@ pub trait StageView {
         true
     }
 
-    /// True when another node can go on with the call if it can resume the caller's leg.
+    /// True if another node can continue the call, provided that it can resume the caller's leg.
     fn survives_failover(&self, call: &CallRow) -> bool;
 
-    /// The party that the call cannot be without in this stage, if it has left.
+    /// The name of a party that this stage requires, if it has left.
     fn missing_party(&self, call: &CallRow) -> Option<&'static str> {
         let is_here = call.caller().is_some_and(LegRow::is_live);
         (!is_here).then_some("caller")

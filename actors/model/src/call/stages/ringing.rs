@@ -64,17 +64,16 @@ impl StageView for Ringing {
         let progress = early.map_or(Audio::Ringing, |early| Audio::Bridge(early.id));
         let has_early_session = observed.legs.get(&leg.id).is_some_and(|seen| seen.told_early);
         match call.caller() {
-            // Attended transfer: the party that consults hears the ringing tone or early media.
+            // Attended transfer: the consulting party hears ringback or early media.
             _ if consulting == Some(leg.id) => progress,
-            // The exchange has rung the caller first. The caller now hears the ringing tone or early media.
+            // Click-to-dial: the caller has answered, and now hears ringback or early media.
             Some(caller) if caller.id == leg.id && call.was_originated() => progress,
-            // Sent on from a queue, or passed on: the caller was answered before, and hears music
-            // until the next answer.
+            // After an overflow or transfer, the caller is already answered, and hears hold music.
             Some(caller) if caller.id == leg.id && leg.seen == ObservedLegState::Answered => call.hold_audio(),
-            // After our 183 the phone makes no ringback of its own, even if the early media has ended.
+            // After our 183, the phone generates no local ringback, even if the early media has ended.
             Some(caller) if caller.id == leg.id && has_early_session => progress,
             Some(caller) if caller.id == leg.id => observed.early.map_or(Audio::Silence, Audio::Bridge),
-            // The new leg with early media is bridged. A party that has passed the caller on gets silence.
+            // The new leg with early media is bridged. The transferor gets silence.
             Some(caller) if observed.early == Some(leg.id) && leg.seen == ObservedLegState::Fresh => {
                 Audio::Bridge(consulting.unwrap_or(caller.id))
             }
@@ -83,7 +82,7 @@ impl StageView for Ringing {
     }
 
     fn survives_failover(&self, call: &CallRow) -> bool {
-        // A customer who is called for a campaign would be rung a second time.
+        // Resuming a campaign call would ring the customer a second time.
         !call.is_dialling_task()
     }
 }

@@ -60,7 +60,7 @@ named_enum! {
         Reopened = "reopened",
         /// Its deadline is near.
         Reminder = "reminder",
-        /// It missed its step's deadline.
+        /// The current step's deadline was missed.
         StepLate = "step_late",
         /// It missed its deadline.
         Overdue = "overdue",
@@ -217,7 +217,7 @@ impl CaseSpec {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ActionResult {
-    /// With the id of the message or task, if it made one.
+    /// With the id of the message or task, if it created one.
     Done(String),
     Skipped(String),
 }
@@ -236,7 +236,7 @@ pub struct ActionRun {
     /// The time of the trigger.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub at: TimeMs,
-    /// Until there is one, its job row has the status.
+    /// `None` while the job is outstanding; its job row then has the status.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub result: Option<ActionResult>,
     /// A hash of the action's `once_per` value.

@@ -17,13 +17,13 @@ use crate::ports::{RowsRead, Table};
 use crate::scan::scan_all;
 use crate::time::TimeMs;
 
-/// The case field that follows the station of a booking, if the case type has it.
+/// The case field that mirrors the station of a booking, if the case type has it.
 pub const STATION_FIELD: &str = "station";
 
 /// The message header that names the booking it announces.
 pub const BOOKING_HEADER: &str = "booking";
 
-/// A place that takes appointments.
+/// A service station that takes appointments.
 #[derive(Clone, Debug, SmartDefault, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StationSpec {
     pub title: String,
@@ -47,7 +47,7 @@ pub struct StationSpec {
     /// How long after the slot an appointment without an outcome becomes a no-show.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub no_show_after: Option<SlaDuration>,
-    /// The only client whose cases it takes.
+    /// Restricts it to the cases of this client.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub client: Option<ClientName>,
 }
@@ -55,24 +55,23 @@ pub struct StationSpec {
 named_enum! {
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     pub enum AppointmentState {
-        /// It holds a place in its slot.
+        /// It counts against its slot's capacity.
         Booked = "booked",
         /// It took place.
         Completed = "completed",
         /// The customer did not attend.
         NoShow = "no_show",
-        /// It was called off.
         Cancelled = "cancelled",
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Appointment {
-    /// The station, which may have left the site since.
+    /// The station, which may since have been removed from the site.
     pub station: String,
     pub start: TimeMs,
     pub end: TimeMs,
-    /// The start in the station's time zone, as the customer was told it.
+    /// The start in the station's time zone, as communicated to the customer.
     pub local_start: String,
     pub state: AppointmentState,
     /// When it was first booked.
@@ -103,7 +102,7 @@ pub struct AppointmentSlot {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AppointmentChange {
     Book(AppointmentSlot),
-    /// Moves the booked one. It keeps its slot if that is refused.
+    /// Moves the booking. It keeps its current slot if the move is refused.
     Reschedule(AppointmentSlot),
     Cancel,
     /// Records that it took place. This also corrects a no-show.
@@ -123,13 +122,13 @@ pub enum AppointmentError {
     AlreadyBooked,
     #[error("the case has no booked appointment")]
     NotBooked,
-    /// An outcome before the slot.
+    /// An outcome was recorded before the slot started.
     #[error("the appointment has not started yet: cancel it instead")]
     NotStarted,
-    /// Only open cases are booked.
+    /// Only open cases can be booked.
     #[error("the case is closed: reopen it first")]
     CaseClosed,
-    /// The station has a client, which is not the case's.
+    /// The station is restricted to another client.
     #[error("the station takes only the cases of its client")]
     OtherClient,
     /// See [`limits::CASE_APPOINTMENTS`].
@@ -153,7 +152,7 @@ impl Case {
         Some(format!("{} {}.{}", self.id, self.appointments.len(), booking.rescheduled))
     }
 
-    /// Frees a slot that has not started. A past one still takes its outcome.
+    /// Cancels a booking that has not started. A past booking can still be given an outcome.
     pub fn cancel_future_booking(&mut self, now: TimeMs) {
         if let Some(last) = self.appointments.last_mut()
             && last.is_booked()
@@ -163,7 +162,7 @@ impl Case {
         }
     }
 
-    /// The event and trigger for what has happened to its appointment since an earlier version.
+    /// The event and trigger for the change to its appointment since `before`.
     pub fn appointment_event_since(&self, before: &Self) -> Option<(&'static str, CaseTrigger)> {
         let is_changed = self.appointments != before.appointments;
         Some(match self.appointment().filter(|_| is_changed)?.state {
@@ -177,7 +176,7 @@ impl Case {
         })
     }
 
-    /// The fields that such events add.
+    /// The extra fields of appointment events.
     pub fn appointment_fields(&self) -> [(&'static str, Value); 2] {
         let last = self.appointment();
         [("station", last.map(|one| one.station.clone()).into()), ("start", last.map(|one| one.start.rfc3339()).into())]
@@ -230,7 +229,7 @@ pub fn station_bookings(
         .collect()
 }
 
-/// The start and case of up to `most` appointments in any state, in this order, after a position.
+/// The start and case of up to `max` appointments in any state, ordered by both, after a cursor.
 pub fn appointments_after(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,

@@ -1,4 +1,4 @@
-//! How many cases there are, by kind, product, owner or client company: which product makes people call.
+//! Case counts by type, product, owner or client, which show what drives call volume.
 
 use std::collections::BTreeMap;
 
@@ -13,21 +13,20 @@ use crate::site::Site;
 use crate::time::TimeMs;
 
 named_enum! {
-    /// The thing by which cases are counted.
+    /// The dimension by which cases are grouped.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
     pub enum CountBy {
         #[default]
         Kind = "kind",
-        /// The product that they name.
+        /// The linked product.
         Product = "product",
         Owner = "owner",
-        /// The client company for which they are.
         Client = "client",
     }
 }
 
 impl CountBy {
-    /// The name under which a case counts; empty if it has none.
+    /// The group that a case is counted in; empty if it has none.
     fn name(self, site: &Site, case: &Case) -> String {
         let content = &case.content;
         match self {
@@ -52,17 +51,17 @@ pub struct DayCount {
     pub closed: u64,
 }
 
-/// Cases with one name.
+/// The counts of one group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CaseCount {
     pub open: u64,
     pub overdue: u64,
-    /// Those that were opened and closed in the period, by day.
+    /// Cases opened and closed during the period, by day.
     pub days: BTreeMap<civil::Date, DayCount>,
 }
 
-/// Counts the open cases, and those that were opened or closed from one time on and before another one. `None` if
-/// that would mean to look at more than `most`.
+/// Counts open cases, and those opened or closed in `from..to`. Returns `None` if that would scan more than `max`
+/// cases.
 pub fn count_cases(
     rows: &(impl RowsRead + ?Sized),
     site: &Site,

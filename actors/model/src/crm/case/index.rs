@@ -1,8 +1,8 @@
-//! The lists in which cases stand, and how they are read.
+//! Case indexes and queries.
 //!
-//! Each list is a part of [`Table::CaseIndex`]. Its rows end with the place of a case: whether it is over, a time, and
-//! the id. So open cases come first, by their dates, and then those that are closed, the newest first. One place means
-//! the same in every list: several lists are read as one, and a reader goes on behind any place.
+//! Each list is a key range of [`Table::CaseIndex`]. Its keys end with the case's sort key: a closed flag, a time and
+//! the id. Open cases therefore come first, by due date, followed by closed ones, newest first. Sort keys are
+//! comparable across lists, so several lists can be merged, and any sort key can serve as a cursor.
 
 use std::collections::BTreeSet;
 
@@ -15,23 +15,22 @@ use crate::ports::{RowsRead, Table};
 use crate::scan::scan_all;
 use crate::time::TimeMs;
 
-/// Bytes of a place: one for the state, a time and the id.
+/// The length of a sort key: a state byte, a time and the id.
 pub const PLACE_BYTES: usize = 17;
-/// Places read at once.
+/// Index keys read per scan.
 const PAGE: usize = 256;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CaseList {
     All,
-    /// Those for which a customer waits.
     Customer(CustomerId),
-    /// Those of an owner, or of nobody.
+    /// By owner; `None` for unassigned cases.
     Owner(Option<CaseOwner>),
     Kind(KindName),
     Client(ClientName),
-    /// Those whose first call came through this queue.
+    /// By the queue of the originating call.
     Queue(QueueName),
-    /// Those of a caller of whom only the number is known, and proven.
+    /// By verified number, for cases without a customer.
     Number(E164),
     External(String),
 }
@@ -54,7 +53,7 @@ impl CaseList {
         index_prefix(tenant, letter, &name)
     }
 
-    /// The lists in which a case stands.
+    /// The lists that contain a case.
     fn of(case: &Case) -> Vec<Self> {
         let content = &case.content;
         let customer = content.customer.clone().map(Self::Customer);
@@ -76,7 +75,7 @@ pub(super) fn at(mut prefix: Vec<u8>, time: TimeMs, id: CaseId) -> Vec<u8> {
     prefix
 }
 
-/// The id with which a key ends.
+/// The case id at the end of a key.
 pub(super) fn id_of(key: &[u8]) -> Option<CaseId> {
     trailing_u64(key).map(CaseId)
 }
@@ -90,7 +89,7 @@ pub fn read_case(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, id: CaseId)
     decode_row(&rows.get(Table::Case, &case_key(tenant, id))?)
 }
 
-/// The place of a case in its lists.
+/// A case's sort key within its lists.
 fn place(case: &Case) -> Vec<u8> {
     let (is_over, time) = match case.closed_at {
         Some(closed) => (1, TimeMs(!closed.0)),
@@ -99,12 +98,12 @@ fn place(case: &Case) -> Vec<u8> {
     at(vec![is_over], time, case.id)
 }
 
-/// Beginning of the rows of a kind's cases by the next date of which their owners are told.
+/// The prefix of a case type's timer index, which is ordered by next notification time.
 fn timers(tenant: &TenantId, kind: &KindName) -> Vec<u8> {
     index_prefix(tenant, b't', kind.as_str())
 }
 
-/// All rows that lead to a case.
+/// All index keys of a case.
 pub fn index_rows(case: &Case) -> Vec<Vec<u8>> {
     let (tenant, place) = (&case.tenant, place(case));
     let lists = CaseList::of(case).into_iter();
@@ -126,7 +125,7 @@ pub fn cases_of_call(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, call: C
     ids.filter_map(|id| read_case(rows, tenant, id)).collect()
 }
 
-/// The earliest date of a kind's open cases.
+/// The earliest due date among the open cases of a type.
 pub fn first_due(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, kind: &KindName) -> Option<TimeMs> {
     let mut prefix = CaseList::Kind(kind.clone()).prefix(tenant);
     prefix.push(0);
@@ -135,7 +134,7 @@ pub fn first_due(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, kind: &Kind
     first.filter(|due| *due < TimeMs(u64::MAX))
 }
 
-/// The cases of a kind whose owners are to be told of a date by now, at most `most`.
+/// Up to `max` cases of a type that have a notification due by `now`.
 pub fn due_cases(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
@@ -148,7 +147,7 @@ pub fn due_cases(
     ids.filter_map(|id| read_case(rows, tenant, id)).collect()
 }
 
-/// The first time at which owners of this kind's cases are to be told of a date.
+/// The earliest notification time among the cases of a type.
 pub fn next_timer(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, kind: &KindName) -> Option<TimeMs> {
     let page = rows.scan(Table::CaseIndex, &timers(tenant, kind), None, 1);
     page.first().and_then(|(key, _)| time_of(key))
@@ -158,13 +157,13 @@ pub fn next_timer(rows: &(impl RowsRead + ?Sized), tenant: &TenantId, kind: &Kin
 #[derive(Clone, Copy, Debug)]
 pub(super) enum CaseSubset {
     Open,
-    /// Those that were opened from one time on and before another one.
+    /// Cases opened in this half-open interval.
     Opened(TimeMs, TimeMs),
-    /// The same of those that were closed, and are.
+    /// Cases closed in this half-open interval and not reopened since.
     Closed(TimeMs, TimeMs),
 }
 
-/// Shows each case of a part, as long as `take` returns true.
+/// Visits each case of a subset until `visit` returns false.
 pub(super) fn for_each_case(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
@@ -180,7 +179,7 @@ pub(super) fn for_each_case(
             (prefix, Some(after), to.before(1))
         }
         CaseSubset::Closed(from, to) => {
-            // Time counts down there.
+            // Closing times are stored inverted, so that the newest sorts first.
             let prefix = [all.as_slice(), &[1]].concat();
             let after = at(prefix.clone(), TimeMs(!to.0), CaseId(u64::MAX));
             (prefix, Some(after), TimeMs(!from.0))
@@ -199,31 +198,31 @@ pub(super) fn for_each_case(
 
 #[derive(Clone, Debug, Default)]
 pub struct CaseSearch {
-    /// The lists that are read as one; a case in several of them is found once.
+    /// The lists to merge. A case in several of them is returned once.
     pub lists: Vec<CaseList>,
-    /// Only those that are over, or only the others.
+    /// Restricts the search to closed or to open cases.
     pub is_over: Option<bool>,
-    /// The place behind which to begin, as [`CaseMatches::next`] gave it.
+    /// The cursor from [`CaseMatches::next`].
     pub after: Option<Vec<u8>>,
-    /// Cases wanted.
+    /// The maximum number of results.
     pub most: usize,
-    /// Cases looked at for them.
+    /// The maximum number of cases to scan.
     pub look_at: usize,
 }
 
 #[derive(Clone, Debug, Default)]
 pub struct CaseMatches {
-    /// In the order of the lists.
+    /// In index order.
     pub cases: Vec<Case>,
-    /// The place behind which there may be more.
+    /// The cursor of the next page, if there may be one.
     pub next: Option<Vec<u8>>,
 }
 
 impl CaseSearch {
-    /// The next places in all lists together.
+    /// The next page of sort keys, merged across all lists.
     fn places(&self, rows: &(impl RowsRead + ?Sized), tenant: &TenantId, after: Option<&[u8]>) -> Vec<Vec<u8>> {
         let first: Vec<u8> = self.is_over.map(u8::from).into_iter().collect();
-        // A place before the first one that is wanted leads nowhere.
+        // Ignore a cursor that precedes the requested range.
         let after = after.filter(|after| *after > first.as_slice());
         let mut all = BTreeSet::new();
         for list in &self.lists {

@@ -1,4 +1,4 @@
-//! How long something may take: so many minutes, hours or days, by the clock or by opening hours.
+//! SLA durations in minutes, hours or days, measured in wall-clock time or business hours.
 
 use std::fmt;
 
@@ -10,11 +10,11 @@ use crate::limits;
 use crate::pbx::business_hours::OpenTimes;
 use crate::time::TimeMs;
 
-/// Weeks beyond the known opening hours that are looked through for the end of a term.
+/// How many weeks beyond the precomputed business hours are searched for a deadline.
 const WEEKS: u64 = 104;
 
 named_enum! {
-    /// A unit of time in which terms are given.
+    /// The unit of an SLA duration.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     #[serde(rename = "TermUnit")]
     pub enum SlaUnit {
@@ -22,7 +22,7 @@ named_enum! {
         Minute = "minute",
         /// Sixty minutes.
         Hour = "hour",
-        /// A day; by opening hours, a day on which they open.
+        /// A calendar day, or a business day if business hours apply.
         Day = "day",
     }
 }
@@ -37,11 +37,11 @@ impl SlaUnit {
     }
 }
 
-/// A length of time as people write it, such as `2 days`.
+/// A human-readable duration, such as `2 days`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Term")]
 pub struct SlaDuration {
-    /// So many of them; at least one.
+    /// The number of units; at least one.
     pub count: u32,
     pub unit: SlaUnit,
 }
@@ -64,7 +64,7 @@ impl SlaDuration {
         Self { count, unit }
     }
 
-    /// Reads a term such as `30 minutes`, `4 hours` or `1 day`; `None` if it is another text, or longer than
+    /// Parses a duration such as `30 minutes`, `4 hours` or `1 day`; `None` if it is malformed or exceeds
     /// [`limits::CASE_TERM_MS`].
     pub fn parse(text: &str) -> Option<Self> {
         let (count, word) = text.trim().split_once(' ')?;
@@ -80,9 +80,9 @@ impl SlaDuration {
         u64::from(self.count) * self.unit.ms()
     }
 
-    /// When it is over if it begins at `from`. With opening hours, minutes and hours pass only while these are
-    /// open, and the term of two days ends when they close on the second day after `from` on which they open. If
-    /// they hardly ever open, the clock alone counts.
+    /// The deadline of an SLA that starts at `from`. With business hours, minutes and hours elapse only while open, and
+    /// `2 days` ends at closing time on the second business day after `from`. Falls back to wall-clock time if the
+    /// hours are almost never open.
     pub fn deadline(self, from: TimeMs, open: Option<&OpenTimes>, clock: &ZonedClock<'_>) -> TimeMs {
         let plain = from.plus(self.as_ms());
         let Some(open) = open else {
@@ -114,7 +114,7 @@ impl SlaDuration {
         let mut last = (today, from);
         let mut days = 0;
         for (opens, closes) in open.spans(from, WEEKS) {
-            // Hours that go on over midnight are one span: each day has its part of it.
+            // A span may cross midnight, so split it by day.
             let mut begins = opens.max(from);
             while begins < closes {
                 let day = clock.day(Date::Time(begins));
@@ -143,7 +143,7 @@ mod tests {
 
     const HOUR: u64 = 3_600_000;
 
-    /// Open from 9 to 17 from the first to the fifth day of each week; 1970-01-01 is the first one.
+    /// Open from 09:00 to 17:00 on the first five days of each week, counted from 1970-01-01.
     fn office() -> OpenTimes {
         let days = 0..5;
         let open = days.map(|day| {
@@ -190,7 +190,7 @@ mod tests {
     fn days_end_at_midnight_where_nobody_closes() {
         let midnight = |day: u64| TimeMs(day * limits::DAY_MS);
         let open = OpenTimes {
-            // From the first to the fifth day of each week, around the clock.
+            // Open around the clock on the first five days of each week.
             open: vec![(midnight(0), midnight(5))],
             ..office()
         };

@@ -1,9 +1,8 @@
-//! The facts about a customer as formulas see them. Every name that a site has for formulas ([`FormulaSchema`]) has its value
-//! here ([`FormulaSource`]), in the type that the name says.
+//! Exposes customer facts to formulas. Every name in a site's [`FormulaSchema`] resolves through [`FormulaSource`] to a
+//! value of the declared type.
 //!
-//! Beside the fields that people fill in, `last_purchase` is the day of the newest purchase, and so for each kind of
-//! record, for contacts, cases and tasks. Behind a field that names a record stand the fields of that one, as in
-//! `product.model`.
+//! Besides the stored fields, `last_<kind>` is the date of the newest record of a kind, contact, case or task, as in
+//! `last_purchase`. A link field exposes the fields of its target, as in `product.model`.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -109,7 +108,6 @@ impl FormulaSource for RecordFacts<'_> {
     }
 }
 
-/// A case for which a customer waits, or did.
 struct CaseFacts<'f> {
     facts: &'f CustomerFacts<'f>,
     case: &'f Case,
@@ -150,7 +148,7 @@ impl FormulaSource for CaseFacts<'_> {
 }
 
 impl CaseFacts<'_> {
-    /// The value of a field of its kind, or of the record that such a field names.
+    /// The value of a custom field, or of a field of the record that it links to.
     fn own_field(&self, name: &str) -> Option<FieldValue<'_>> {
         if let Some((link, name)) = name.split_once('.') {
             let record = self.facts.linked_of_case(self.case, link)?;
@@ -283,7 +281,7 @@ impl Site {
     }
 }
 
-/// The names that cases have, whatever their kind is.
+/// The fields of cases, across all case types.
 fn fields_of_cases(site: &Site) -> BTreeMap<String, Type> {
     let kinds = site.case_kinds();
     let fields = kinds.values().flat_map(|kind| typed(site, &kind.fields));
@@ -302,13 +300,13 @@ fn fields_of_cases(site: &Site) -> BTreeMap<String, Type> {
     all
 }
 
-/// One of several texts; any text if there are none to choose from.
+/// A choice type, or plain text if there are no choices.
 fn one_of(texts: impl IntoIterator<Item = impl ToString>) -> Type {
     let texts: Vec<String> = texts.into_iter().map(|text| text.to_string()).collect();
     if texts.is_empty() { Type::Text } else { Type::Choice(texts) }
 }
 
-/// The names of fields with their types, and those of the records that they name.
+/// The type of each field, including the fields of linked records.
 fn typed(site: &Site, fields: &[FieldSpec]) -> BTreeMap<String, Type> {
     let mut all = BTreeMap::new();
     for field in fields {

@@ -1,4 +1,4 @@
-//! A formula as it is worked out: its parts, and how they are written.
+//! The syntax tree of a formula, and its pretty-printer.
 
 use std::fmt;
 
@@ -10,37 +10,34 @@ use crate::time::TimeMs;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ExprNode {
-    /// Letters before it.
+    /// The 0-based character offset in the source.
     pub at: usize,
     pub expr: Expr,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Expr {
-    /// A value that is written in the formula.
     Known(Value<'static>),
     Today,
     Now,
-    /// A field of the customer, or of the record that is looked at.
+    /// A field of the customer or, inside an aggregate, of the current record.
     Field(String),
-    /// How long ago the record happened.
+    /// The time since the record's event date.
     Age,
     Not(Box<ExprNode>),
     All(Vec<ExprNode>),
-    /// True if one of these is.
     Either(Vec<ExprNode>),
     Compare(Box<Comparison>),
     Among(Box<InList>),
-    /// Asks whether there is a value.
+    /// `… is [not] missing`
     Missing {
         of: Box<ExprNode>,
         is_not: bool,
     },
-    /// Values are added or multiplied, from left to right.
+    /// A left-associative chain of operators of equal precedence.
     Reckon(Box<ExprNode>, Vec<ArithStep>),
     Choose(Box<IfExpr>),
     Call(Function, Vec<ExprNode>),
-    /// A function of records.
     Records(Box<AggregateExpr>),
 }
 
@@ -137,14 +134,13 @@ impl Function {
     }
 }
 
-/// A function of the records of a kind.
+/// An aggregate over the records of a kind.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct AggregateExpr {
     pub fold: AggregateFn,
     pub kind: String,
-    /// Their field that is looked at; empty where they are only counted.
+    /// The aggregated field; empty for `count`.
     pub field: String,
-    /// Only records count for which this is true.
     pub only: Option<ExprNode>,
 }
 
@@ -158,8 +154,7 @@ named_enum! {
     }
 }
 
-/// How close the words of a part belong together, the closest last. A part needs brackets within one that is
-/// closer.
+/// Operator precedence, lowest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Bond {
     Choice,
@@ -194,24 +189,24 @@ impl ExprNode {
         }
     }
 
-    /// The text of this part within one whose words belong together like this.
+    /// Prints this node, in parentheses if it binds more loosely than `precedence`.
     fn within(&self, bond: Bond) -> String {
         if self.bond() < bond { format!("({self})") } else { self.to_string() }
     }
 }
 
-/// Parts in a row, with a sign or word between them.
+/// Prints nodes with a separator between them.
 fn row(parts: &[ExprNode], bond: Bond, between: &str) -> String {
     let parts: Vec<String> = parts.iter().map(|part| part.within(bond)).collect();
     parts.join(between)
 }
 
-/// As a person would write it: reading this text gives the same part.
+/// Prints source text that parses back to the same tree.
 impl fmt::Display for ExprNode {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.expr {
             Expr::Known(Value::Text(text)) => out.write_str(&quoted(text)),
-            // No written value depends on the time.
+            // Literals do not depend on the clock.
             Expr::Known(value) => out.write_str(&value.display(&ZonedClock::utc(TimeMs(0)))),
             Expr::Today => out.write_str("today"),
             Expr::Now => out.write_str("now"),
@@ -262,7 +257,7 @@ impl fmt::Display for ExprNode {
 }
 
 impl AggregateExpr {
-    /// The kind and the field, as a formula writes them.
+    /// `kind.field` in formula syntax.
     pub fn qualified_name(&self) -> String {
         if self.field.is_empty() {
             quote_identifier(&self.kind)

@@ -1,5 +1,4 @@
-//! Finds what cannot be meant in a formula: names that do not exist, and values of types that do not fit.
-//! The advice names what its author probably wanted.
+//! The type checker. It reports unknown names and type errors, each with a hint at what the author probably meant.
 
 use std::collections::BTreeMap;
 
@@ -21,16 +20,16 @@ pub(super) fn check_condition(root: &ExprNode, names: &dyn FormulaSchema) -> Vec
     check.found()
 }
 
-/// The type of what a formula gives; `None` if a fault keeps it from being known.
+/// A formula's result type; `None` if an error prevents inferring it.
 pub(super) fn infer_type(root: &ExprNode, names: &dyn FormulaSchema) -> Option<Type> {
     Check::new(names).part(root)
 }
 
 struct Check<'n> {
     names: &'n dyn FormulaSchema,
-    /// The fields of the customer, or of the records within their condition.
+    /// The fields in scope: the customer's or, inside an aggregate, the record's.
     fields: BTreeMap<String, Type>,
-    /// The kind of these records.
+    /// The record kind of the enclosing aggregate.
     kind: Option<String>,
     faults: Vec<FormulaError>,
 }
@@ -49,7 +48,7 @@ impl<'n> Check<'n> {
         self.faults.push(FormulaError::new(at, what, next));
     }
 
-    /// The type of a part; `None` if it has a fault that was told.
+    /// Infers a node's type; `None` if an error has been reported for it.
     fn part(&mut self, part: &ExprNode) -> Option<Type> {
         match &part.expr {
             Expr::Known(value) => self.known(part.at, value),
@@ -125,7 +124,7 @@ impl<'n> Check<'n> {
         None
     }
 
-    /// The advice for somebody who writes a field that does not exist.
+    /// The hint for an unknown field.
     fn instead(&self, name: &str) -> String {
         let is_choice = |is: &Type| match is {
             Type::Choice(choices) => choices.iter().any(|one| one.eq_ignore_ascii_case(name)),
@@ -180,7 +179,7 @@ impl<'n> Check<'n> {
         self.fault(part.at, what, next);
     }
 
-    /// Conditions of which one has to be true. People write `tier == "gold" or "silver"`.
+    /// Checks the operands of `or`, and catches the common mistake `tier == "gold" or "silver"`.
     fn either(&mut self, parts: &[ExprNode]) {
         let mut equal: Option<&Comparison> = None;
         for part in parts {
@@ -226,7 +225,7 @@ impl<'n> Check<'n> {
         }
     }
 
-    /// Checks two values that are compared.
+    /// Checks that two operands can be compared.
     fn fit(&mut self, left: Typed<'_>, right: Typed<'_>) {
         for (part, is) in [left, right] {
             if is == Some(&Type::Texts) {
@@ -253,7 +252,7 @@ impl<'n> Check<'n> {
         }
     }
 
-    /// Checks that two values have one type.
+    /// Checks that two operands have the same type.
     fn alike(&mut self, left: Typed<'_>, right: Typed<'_>) {
         let ((left, Some(of_left)), (right, Some(of_right))) = (left, right) else {
             return;
@@ -318,7 +317,7 @@ impl<'n> Check<'n> {
         }
     }
 
-    /// Checks that a value has the type that a function wants.
+    /// Checks the type of a function argument.
     fn want(&mut self, part: &ExprNode, wanted: &Type) {
         let is = self.part(part).filter(|is| plain(is) != *wanted);
         if let Some(is) = is {
@@ -362,7 +361,7 @@ impl<'n> Check<'n> {
 
 type Typed<'p> = (&'p ExprNode, Option<&'p Type>);
 
-/// The advice for somebody who compares values of these types, if it is for this order of them.
+/// The hint for a type mismatch, if there is one for this operand order.
 fn advice((left, of_left): (&ExprNode, &Type), (right, of_right): (&ExprNode, &Type)) -> Option<String> {
     let is_written = matches!(right.expr, Expr::Known(_));
     let right_text = match &right.expr {
@@ -403,7 +402,7 @@ fn advice((left, of_left): (&ExprNode, &Type), (right, of_right): (&ExprNode, &T
     })
 }
 
-/// A type without its choices.
+/// Widens a choice to text.
 fn plain(is: &Type) -> Type {
     match is {
         Type::Choice(_) => Type::Text,
@@ -422,7 +421,7 @@ fn noun(is: &Type) -> &'static str {
     }
 }
 
-/// The text of a part, cut if it is long.
+/// A node's source text, truncated for error messages.
 fn short(part: &ExprNode) -> String {
     truncate(&part.to_string())
 }

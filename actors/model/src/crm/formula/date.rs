@@ -1,7 +1,6 @@
-//! Days and times by the clock of a company, and lengths of time between them.
+//! Dates, times and durations in the site's local time.
 //!
-//! Nothing here reads a clock or knows a time zone: the time is given, and so is how far the clock of the
-//! company is ahead of UTC.
+//! Nothing here reads a clock or a time zone database: the time and the UTC offsets are inputs.
 
 use std::cmp::Ordering;
 
@@ -15,29 +14,28 @@ const MINUTE_MS: i64 = 60_000;
 const HOUR_MS: i64 = 60 * MINUTE_MS;
 const DAY_MS: i64 = 24 * HOUR_MS;
 
-/// The day from which days are counted.
+/// Day 0.
 const FIRST: civil::Date = civil::date(1970, 1, 1);
 
-/// The time for which a formula is worked out, and the clock by which the company has its days.
+/// The evaluation time, and the site's UTC offsets.
 #[derive(Clone, Copy, Debug)]
 pub struct ZonedClock<'s> {
     pub now: TimeMs,
-    /// How far the clock of the company is ahead of UTC, s, from each of these times on. Without any it shows
-    /// UTC. [`Site::clock`](crate::site::Site::clock) gives those of a site.
+    /// The UTC offset in seconds from each of these times on; empty for UTC. [`Site::clock`](crate::site::Site::clock)
+    /// supplies a site's offsets.
     pub offsets: &'s [(TimeMs, i32)],
 }
 
-/// A day of the calendar, or a point in time.
+/// A calendar day or a timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Date {
-    /// A whole day: so many days after 1970-01-01, or before it if negative.
+    /// Days since 1970-01-01; may be negative.
     Day(i32),
     Time(TimeMs),
 }
 
 impl Date {
-    /// Reads a day such as `2026-12-24`; a time behind it is left out. These are the rules by which
-    /// announcements say such values.
+    /// Parses a date such as `2026-12-24`, ignoring a trailing time. Announcements use the same parser.
     pub fn parse(text: &str) -> Option<Self> {
         parse_date(text.trim()).and_then(Self::from_civil)
     }
@@ -49,15 +47,15 @@ impl Date {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Span {
-    /// So many months; a year has twelve.
+    /// Calendar months; a year is twelve.
     Months(i32),
-    /// So many milliseconds; a day has 24 hours.
+    /// Milliseconds; a day is 24 hours.
     Ms(i64),
-    /// As long as it is from one date to another; negative if the second one is earlier.
+    /// The interval from the first date to the second; negative if the second is earlier.
     Between(Date, Date),
 }
 
-/// Words for lengths of time, with the length of one.
+/// Duration units and their lengths.
 const UNITS: [(&str, Span); 6] = [
     ("minute", Span::Ms(MINUTE_MS)),
     ("hour", Span::Ms(HOUR_MS)),
@@ -68,7 +66,7 @@ const UNITS: [(&str, Span); 6] = [
 ];
 
 impl Span {
-    /// The length of one such unit: `day` or `days`, for example.
+    /// The length of a unit such as `day` or `days`.
     pub(super) fn from_unit(word: &str) -> Option<Self> {
         let word = word.to_ascii_lowercase();
         let one = word.strip_suffix('s').unwrap_or(&word);
@@ -76,7 +74,7 @@ impl Span {
         found.map(|(_, span)| span)
     }
 
-    /// So many times this length; `None` if that is too long.
+    /// Multiplies the span; `None` on overflow.
     pub(super) fn checked_mul(self, count: i64) -> Option<Self> {
         match self {
             Self::Months(months) => {
@@ -107,7 +105,7 @@ impl ZonedClock<'_> {
         Date::Day(self.day(Date::Time(self.now)))
     }
 
-    /// The day in which a date lies, in days after 1970-01-01.
+    /// The local day of a date, in days since 1970-01-01.
     pub(in crate::crm) fn day(&self, date: Date) -> i32 {
         match date {
             Date::Day(day) => day,
@@ -118,23 +116,23 @@ impl ZonedClock<'_> {
         }
     }
 
-    /// The day of the calendar in which a point in time lies; `None` beyond the year 9999.
+    /// The local calendar date of a timestamp; `None` beyond the year 9999.
     pub fn calendar_day(&self, time: TimeMs) -> Option<civil::Date> {
         calendar(self.day(Date::Time(time)))
     }
 
-    /// When the day ends in which a point in time lies. On a day on which the clock leaps this may be an hour off.
+    /// The end of the local day that contains `time`. May be off by an hour on the day of a DST transition.
     pub(in crate::crm) fn end_of_day(&self, time: TimeMs) -> TimeMs {
         let gone = local_ms(self.offsets, time).rem_euclid(DAY_MS);
         time.plus((DAY_MS - gone).unsigned_abs())
     }
 
-    /// Days from a date until today; negative if it is still to come.
+    /// Days from a date until today; negative for a future date.
     pub(super) fn days_since(&self, date: Date) -> i64 {
         i64::from(self.day(self.today())) - i64::from(self.day(date))
     }
 
-    /// The year, month or day of a date; `None` for a date beyond the calendar.
+    /// The year, month or day of a date; `None` if it is out of range.
     pub(super) fn part(&self, date: Date, part: DatePart) -> Option<i64> {
         let date = calendar(self.day(date))?;
         Some(match part {
@@ -144,7 +142,7 @@ impl ZonedClock<'_> {
         })
     }
 
-    /// Which of two dates is earlier. A time is compared with a whole day by the day in which it lies.
+    /// Compares two dates. A timestamp is compared with a calendar day by its local day.
     pub(super) fn compare_dates(&self, left: Date, right: Date) -> Ordering {
         match (left, right) {
             (Date::Time(left), Date::Time(right)) => left.cmp(&right),
@@ -163,8 +161,8 @@ impl ZonedClock<'_> {
         }
     }
 
-    /// Which of two lengths of time is shorter. Months differ in length, so the calendar decides where it
-    /// can: somebody is 18 years old on the birthday, however many leap years there were.
+    /// Compares two spans. Months vary in length, so calendar arithmetic is used where possible: a person turns 18 on
+    /// their birthday, regardless of leap years.
     pub(super) fn compare_spans(&self, left: Span, right: Span) -> Ordering {
         match (left, right) {
             (Span::Months(left), Span::Months(right)) => left.cmp(&right),
@@ -186,8 +184,8 @@ impl ZonedClock<'_> {
         }
     }
 
-    /// The date that lies so much later; `None` beyond the calendar. Months lead to a whole day, at most to
-    /// the last one of its month. A whole day moves by whole days.
+    /// Adds a span; `None` if the result is out of range. Adding months yields a calendar day, clamped to the end of
+    /// the month. A calendar day moves by whole days.
     pub(super) fn add_span(&self, date: Date, by: Span) -> Option<Date> {
         match (date, by) {
             (_, Span::Between(from, to)) => self.add_span(date, Span::Ms(self.ms_between(from, to))),
@@ -207,7 +205,7 @@ impl ZonedClock<'_> {
         }
     }
 
-    /// The date that lies so much earlier; `None` beyond the calendar.
+    /// Subtracts a span; `None` if the result is out of range.
     pub(super) fn sub_span(&self, date: Date, by: Span) -> Option<Date> {
         let back = match by {
             Span::Between(from, to) => Span::Between(to, from),
@@ -216,7 +214,7 @@ impl ZonedClock<'_> {
         self.add_span(date, back)
     }
 
-    /// A date as explanations show it: `2026-12-24`, or `2026-12-24 15:30`.
+    /// Formats a date for explanations: `2026-12-24` or `2026-12-24 15:30`.
     pub(in crate::crm) fn format_date(&self, date: Date) -> String {
         let day = calendar(self.day(date));
         let day = day.map_or_else(|| String::from("a distant day"), |day| day.to_string());
@@ -229,7 +227,7 @@ impl ZonedClock<'_> {
         }
     }
 
-    /// A length of time as formulas write it, such as `90 days`. That between two dates is shortened.
+    /// Formats a span in formula syntax, such as `90 days`. An interval between two dates is truncated to whole units.
     pub(super) fn format_span(&self, span: Span) -> String {
         let (count, unit) = match span {
             Span::Months(months) if months % 12 == 0 => (i64::from(months / 12), "year"),
@@ -245,7 +243,7 @@ impl ZonedClock<'_> {
     }
 }
 
-/// So many milliseconds in the largest unit of which they are a multiple, or which `fits`.
+/// Converts `ms` to the largest unit that divides it or satisfies `fits`.
 fn in_units(ms: i64, fits: impl Fn(i64) -> bool) -> (i64, &'static str) {
     let units = [("day", DAY_MS), ("hour", HOUR_MS)];
     let found = units.into_iter().find(|(_, unit_ms)| ms % unit_ms == 0 || fits(*unit_ms));
@@ -253,13 +251,13 @@ fn in_units(ms: i64, fits: impl Fn(i64) -> bool) -> (i64, &'static str) {
     (ms / unit_ms, unit)
 }
 
-/// The day of the calendar that lies so many days after the first; `None` beyond the year 9999.
+/// The calendar date of a day number; `None` beyond the year 9999.
 fn calendar(day: i32) -> Option<civil::Date> {
     let hours = SignedDuration::from_hours(24 * i64::from(day));
     FIRST.checked_add(hours).ok()
 }
 
-/// Days from the first one to this one.
+/// Days since 1970-01-01.
 fn day_of(date: civil::Date) -> Option<i32> {
     i32::try_from(FIRST.duration_until(date).as_hours() / 24).ok()
 }
@@ -274,7 +272,7 @@ mod tests {
 
     #[test]
     fn days_are_those_of_the_companys_clock() {
-        // Half past five in the afternoon in UTC is half past one of the next day in Shanghai.
+        // 17:30 UTC is 01:30 on the next day in Shanghai.
         let now = TimeMs(1_789_925_400_000);
         let shanghai = [(TimeMs(0), 8 * 3_600)];
         let here = ZonedClock { now, offsets: &shanghai };

@@ -1,7 +1,6 @@
-//! Works a formula out for one customer.
+//! Evaluates a formula for one customer.
 //!
-//! A value that cannot be worked out is missing: a sum that is too large, a quotient by zero, a text where
-//! a number belongs. No comparison with it holds.
+//! Overflow, division by zero and type mismatches yield `Missing`, and every comparison with `Missing` is false.
 
 use std::cmp::Ordering;
 
@@ -15,12 +14,12 @@ use super::value::Value;
 
 pub(super) struct Evaluator<'c> {
     pub clock: &'c ZonedClock<'c>,
-    /// Records that one function looks at.
+    /// The maximum number of records that each aggregate scans.
     pub records_max: usize,
 }
 
 impl Evaluator<'_> {
-    /// True if a condition holds. One whose value is missing does not.
+    /// Evaluates a condition. A missing value is false.
     pub fn eval_condition(&self, part: &ExprNode, source: &dyn FormulaSource) -> bool {
         matches!(self.eval(part, source), Value::YesNo(true))
     }
@@ -94,7 +93,7 @@ impl Evaluator<'_> {
         })
     }
 
-    /// Two values put together; `None` if they do not fit or the result is too large.
+    /// Applies an operator; `None` on a type mismatch or overflow.
     fn step(&self, left: &Value<'_>, sign: ArithOp, right: &Value<'_>) -> Option<Value<'static>> {
         match (left, right) {
             (Value::Number(left), Value::Number(right)) => {
@@ -141,7 +140,7 @@ impl Evaluator<'_> {
         number.map_or(Value::Missing, Value::Number)
     }
 
-    /// The value that is smaller or greater than all others, as `wanted` says. Missing ones do not count.
+    /// The minimum or maximum, as selected by `ordering`. Missing values are ignored.
     fn best<'v>(&self, first: Value<'v>, others: impl Iterator<Item = Value<'v>>, wanted: Ordering) -> Value<'v> {
         others.fold(first, |best, other| {
             let is_better = best.is_missing() || other.compare(&best, self.clock) == Some(wanted);
@@ -169,7 +168,7 @@ impl Evaluator<'_> {
         }
     }
 
-    /// Shows the records that a function is about.
+    /// Visits the records that pass an aggregate's filter.
     fn each(&self, records: &AggregateExpr, source: &dyn FormulaSource, take: &mut dyn FnMut(&dyn FormulaSource)) {
         let mut left = self.records_max;
         source.for_each_record(&records.kind, self.records_max, &mut |record| {
@@ -184,8 +183,7 @@ impl Evaluator<'_> {
         });
     }
 
-    /// The field of the first or last record. Of several at the same time, the order in which they are shown
-    /// decides: the newest comes first.
+    /// The field of the first or last record. Ties are broken by iteration order, which is newest first.
     fn outermost(&self, records: &AggregateExpr, source: &dyn FormulaSource) -> Value<'static> {
         let is_first = records.fold == AggregateFn::First;
         let mut found: Option<(Option<Date>, Value<'static>)> = None;

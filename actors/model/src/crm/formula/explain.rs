@@ -1,4 +1,4 @@
-//! Says why a formula is true for a customer or not, or how its value came about.
+//! Explains why a formula does or does not match a customer, or how its value was computed.
 
 use std::{fmt, slice};
 
@@ -10,15 +10,14 @@ use super::eval::Evaluator;
 use super::number::Number;
 use super::value::{Value, truncate};
 
-/// A line of an explanation. As a text it ends with the answer:
-/// `last purchase 410 days ago > 365 days: yes`.
+/// A line of an explanation. It displays with its result: `last purchase 410 days ago > 365 days: yes`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExplanationLine {
-    /// How deep it lies: a line belongs to the one above it that lies less deep.
+    /// The nesting depth. A line's parent is the nearest preceding line with a smaller depth.
     pub depth: usize,
-    /// A part of the formula, with the values of the customer.
+    /// A subexpression, with the customer's values filled in.
     pub text: String,
-    /// The answer, if the part is a condition.
+    /// The result, if the subexpression is a condition.
     pub holds: Option<bool>,
 }
 
@@ -55,7 +54,7 @@ impl Story<'_> {
         self.reasons.push(ExplanationLine { depth, text, holds });
     }
 
-    /// Explains a condition. What has no value counts as not true.
+    /// Explains a condition. A missing value is false.
     fn condition(&mut self, part: &ExprNode, depth: usize) {
         let (text, parts) = match &part.expr {
             Expr::All(parts) => ("all of these", parts.as_slice()),
@@ -87,7 +86,7 @@ impl Story<'_> {
         }
     }
 
-    /// Explains a value that is no condition.
+    /// Explains a non-boolean value.
     fn value(&mut self, part: &ExprNode, depth: usize) {
         if let Expr::Choose(choice) = &part.expr {
             let chosen = self.chosen(choice, depth);
@@ -96,7 +95,7 @@ impl Story<'_> {
         self.say(depth, self.told(part), None);
     }
 
-    /// Explains the condition of a choice. Returns the part that is chosen.
+    /// Explains the condition of an `if`, and returns the branch taken.
     fn chosen<'p>(&mut self, choice: &'p IfExpr, depth: usize) -> &'p ExprNode {
         let first = self.reasons.len();
         self.condition(&choice.when, depth);
@@ -106,7 +105,7 @@ impl Story<'_> {
         if self.work.eval_condition(&choice.when, self.source) { &choice.then } else { &choice.otherwise }
     }
 
-    /// A condition with the values that are compared in it.
+    /// Formats a condition with its operand values.
     fn compared(&self, part: &ExprNode) -> String {
         match &part.expr {
             Expr::Compare(comparison) => {
@@ -130,7 +129,7 @@ impl Story<'_> {
         }
     }
 
-    /// One side of a comparison. A number that is compared with `days_since(…)` is one of days.
+    /// Formats one operand of a comparison. A number compared with `days_since(…)` is shown in days.
     fn side(&self, part: &ExprNode, other: &ExprNode) -> String {
         match (&part.expr, &other.expr) {
             (Expr::Known(Value::Number(number)), Expr::Call(Function::DaysSince, _)) => days(*number),
@@ -138,7 +137,7 @@ impl Story<'_> {
         }
     }
 
-    /// A part with its value.
+    /// Formats a subexpression with its value.
     fn told(&self, part: &ExprNode) -> String {
         let value = self.work.eval(part, self.source);
         match (&part.expr, &value) {
@@ -163,7 +162,7 @@ impl Story<'_> {
     }
 }
 
-/// The name of a field as people say it, or the text of another part.
+/// A field's human-readable name, or the source text of any other node.
 fn label(part: &ExprNode) -> String {
     if let Expr::Field(name) = &part.expr {
         return name.replace('_', " ");

@@ -1,7 +1,7 @@
-//! Splits the text of a formula into words and signs.
+//! Splits a formula into tokens.
 //!
-//! Word processors and Chinese keyboards write other quotes, brackets and digits than programs do. They are
-//! taken for the usual ones, except within texts.
+//! Word processors and Chinese keyboards produce typographic or full-width quotes, brackets and digits. Outside
+//! strings, these are normalised to ASCII.
 
 use super::FormulaError;
 use super::date::Date;
@@ -9,28 +9,28 @@ use super::number::Number;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum FormulaToken {
-    /// The name of a field, kind or function, or a word such as `and`.
+    /// An identifier or a keyword.
     Name(String),
-    /// A name in backticks, which never is one of the words of the language.
+    /// An identifier in backticks, which is never a keyword.
     Quoted(String),
     Text(String),
     Number(Number),
-    /// A day such as `2026-12-24`.
+    /// A date such as `2026-12-24`.
     Date(Date),
-    /// A sign, in its usual form.
+    /// An operator or punctuation, in canonical form.
     Sign(&'static str),
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct SpannedToken {
     pub word: FormulaToken,
-    /// Letters before it.
+    /// The 0-based character offset.
     pub at: usize,
-    /// The word as it is written.
+    /// The token's source text.
     pub text: String,
 }
 
-/// Signs with the form that stands for them, longer ones before their beginnings.
+/// Symbols and their canonical forms. Longer symbols precede their prefixes.
 const SIGNS: [(&str, &str); 22] = [
     ("==", "=="),
     ("!=", "!="),
@@ -56,7 +56,7 @@ const SIGNS: [(&str, &str); 22] = [
     ("/", "/"),
 ];
 
-/// Signs of other languages, with the advice for those who write them.
+/// Symbols from other languages, each with a hint.
 const FOREIGN: [(char, &str); 11] = [
     ('&', "use `and`"),
     ('|', "use `or`"),
@@ -71,10 +71,10 @@ const FOREIGN: [(char, &str); 11] = [
     ('.', "write decimals as 0.5"),
 ];
 
-/// Advice for a comma where none can stand.
+/// The hint for a misplaced comma.
 pub(super) const COMMA: &str = "write numbers as 1000 or 12.50, and join conditions with `and` or `or`";
 
-/// Words that mean something by themselves, so that a field of this name needs backticks.
+/// A field named like a keyword needs backticks.
 const OWN: [&str; 18] = [
     "and", "or", "not", "in", "is", "if", "then", "else", "yes", "no", "true", "false", "today", "now", "missing",
     "contains", "begins", "age",
@@ -84,7 +84,7 @@ pub(super) fn is_keyword(word: &str) -> bool {
     OWN.iter().any(|own| own.eq_ignore_ascii_case(word))
 }
 
-/// A name as a formula has to write it: in backticks where it could be read as something else.
+/// Wraps a name in backticks unless it lexes as a plain identifier.
 pub(super) fn quote_identifier(name: &str) -> String {
     let begins = name.chars().next().is_some_and(is_letter);
     let is_usual = |letter: char| is_of_name(letter) && usual(letter) == letter;
@@ -109,7 +109,7 @@ pub(super) fn tokenize(text: &str) -> Result<Vec<SpannedToken>, FormulaError> {
     Ok(words)
 }
 
-/// The sign that is meant by one of word processors or Chinese keyboards.
+/// Maps a typographic or full-width character to ASCII.
 fn usual(letter: char) -> char {
     match letter {
         '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(letter) - 0xfee0).unwrap_or(letter),
@@ -125,8 +125,8 @@ fn usual(letter: char) -> char {
     }
 }
 
-/// True for letters of all languages. Which signs are none is fixed here: versions of Unicode differ, and
-/// every node must read a formula alike.
+/// True for a letter in any script. The excluded ranges are hard-coded, because Unicode versions differ and all nodes
+/// must lex a formula identically.
 fn is_letter(letter: char) -> bool {
     let is_sign = matches!(letter, '\u{80}'..='\u{bf}' | '×' | '÷' | '\u{1680}'
         | '\u{2000}'..='\u{2bff}' | '\u{3000}'..='\u{3020}');
@@ -137,14 +137,14 @@ fn is_of_name(letter: char) -> bool {
     is_letter(letter) || letter.is_ascii_digit() || letter == '.'
 }
 
-/// The part of a text that is still to be read.
+/// A cursor over the remaining input.
 struct Letters<'t> {
     rest: &'t [char],
     at: usize,
 }
 
 impl Letters<'_> {
-    /// The letters ahead, with usual signs.
+    /// The remaining characters, normalised.
     fn ahead(&self) -> impl Iterator<Item = char> {
         self.rest.iter().copied().map(usual)
     }
@@ -154,7 +154,7 @@ impl Letters<'_> {
         self.at += count;
     }
 
-    /// The next word. There is no blank before it.
+    /// Lexes the next token. Leading whitespace must already be skipped.
     fn word(&mut self) -> Result<FormulaToken, FormulaError> {
         let begin = self.ahead().next().unwrap_or_default();
         if matches!(begin, '"' | '\'' | '`') {
@@ -180,8 +180,8 @@ impl Letters<'_> {
         Err(FormulaError::new(self.at, what, advice))
     }
 
-    /// A text or name in quotes. `"` ends at `"` alone, so that other quotes may stand in a text; typographic
-    /// quotes end at any of their kind.
+    /// Lexes a string or quoted identifier. An ASCII quote is closed only by itself, so that a string may contain other
+    /// quotes; a typographic quote is closed by any quote of its kind.
     fn quoted(&mut self, quote: char) -> Result<FormulaToken, FormulaError> {
         let begin = self.rest.first().copied().unwrap_or(quote);
         let ends = |letter: &char| {
@@ -201,7 +201,7 @@ impl Letters<'_> {
         })
     }
 
-    /// A day, if one begins here.
+    /// Lexes a date, if one starts here.
     fn day(&mut self) -> Result<Option<Date>, FormulaError> {
         let ten: String = self.ahead().take(10).collect();
         let is_day = |(place, sign): (usize, u8)| match place {
@@ -222,9 +222,9 @@ impl Letters<'_> {
         Err(FormulaError::new(self.at, format!("`{day}` looks like a date"), next))
     }
 
-    /// Something like `24.12.2026` or `12/24/26`, which would be read as numbers.
+    /// Detects a non-ISO date such as `24.12.2026` or `12/24/26`, which would otherwise lex as numbers.
     fn other_day(&self) -> Option<String> {
-        // One letter more than a day has, so that a longer row of numbers is none.
+        // Take one character more than a date has, so that a longer run of digits does not match.
         let ahead = self.ahead().take(11);
         let is_of_day = |one: &char| one.is_ascii_digit() || "-/.".contains(*one);
         let word: String = ahead.take_while(is_of_day).collect();
@@ -234,7 +234,7 @@ impl Letters<'_> {
         is_day.then_some(word)
     }
 
-    /// A number or a day.
+    /// Lexes a number or a date.
     fn number(&mut self) -> Result<FormulaToken, FormulaError> {
         if let Some(day) = self.day()? {
             return Ok(FormulaToken::Date(day));
@@ -255,7 +255,7 @@ impl Letters<'_> {
         if let Some(fault) = misread(self.at, &whole, &decimals) {
             return Err(fault);
         }
-        // No number begins with two zeros, so 1,000 is a thousand.
+        // No number starts with two zeros, so the comma in 1,000 must be a thousands separator.
         if self.ahead().skip(whole.len()).take(3).eq(",00".chars()) {
             let at = self.at + whole.len();
             return Err(FormulaError::new(at, "unexpected `,`", COMMA));
@@ -271,13 +271,13 @@ impl Letters<'_> {
     }
 }
 
-/// The fault in digits by which people mean something else than the number.
+/// The error for digits that the author probably did not mean as this number.
 fn misread(at: usize, whole: &str, decimals: &str) -> Option<FormulaError> {
     if whole.len() > 1 && whole.starts_with('0') {
         let next = format!("quote postal codes and phone numbers: \"{whole}\"");
         return Some(FormulaError::new(at, format!("`{whole}` has a leading zero"), next));
     }
-    // Half of the world writes 1.000 for a thousand.
+    // Many locales write a thousand as 1.000.
     let is_unclear = whole != "0" && decimals.len() == 3 && decimals.ends_with('0');
     is_unclear.then(|| {
         let written = format!("{whole}.{decimals}");

@@ -1,20 +1,20 @@
-//! Formulas: conditions and values that a company writes in its site, such as
-//! `tier == "gold" and days_since(last_purchase) > 365`. `docs/reference/formulas.md` describes them.
+//! Formulas: conditions and values in a site's configuration, such as `tier == "gold" and days_since(last_purchase) >
+//! 365`. See `docs/reference/formulas.md`.
 //!
-//! | file | purpose |
+//! | module | purpose |
 //! |---|---|
-//! | `words` | splits the text into words and signs |
-//! | `parse`, `tree` | makes parts of the words, and text of the parts |
-//! | `check` | finds unknown names and types that do not fit |
-//! | `uses` | finds the names that a formula uses |
-//! | `work` | works a formula out for one customer |
-//! | `explain` | says which part was true, and with which values |
-//! | `value`, `number`, `date` | values, and how they are compared |
+//! | `lexer` | splits the text into tokens |
+//! | `parse`, `ast` | builds and prints the syntax tree |
+//! | `check` | reports unknown names and type errors |
+//! | `references` | collects the names that a formula refers to |
+//! | `eval` | evaluates a formula for one customer |
+//! | `explain` | traces an evaluation with its operand values |
+//! | `value`, `number`, `date` | values and their comparison |
 //!
-//! A formula is read once, when its site is applied. Working it out cannot fail, takes a bounded number of
-//! steps ([`FORMULA_STEPS`](crate::limits::FORMULA_STEPS)), and gives the same on every machine: numbers are
-//! whole millionths, and the time is given. Programs of two versions have to agree too: a new word, another
-//! limit or another meaning of a formula belongs to a feature level (see `docs/internals/feature-levels.md`).
+//! A formula is parsed once, when its site is applied. Evaluation is infallible, bounded
+//! ([`FORMULA_STEPS`](crate::limits::FORMULA_STEPS)) and deterministic: numbers are fixed-point, and the time is an
+//! input. Different versions must agree too, so a new keyword, a changed limit or changed semantics needs a feature
+//! level (see `docs/internals/feature-levels.md`).
 
 mod ast;
 mod check;
@@ -43,27 +43,26 @@ pub use self::uses::FormulaRefs;
 pub use self::value::Value;
 use crate::limits;
 
-/// Something about which formulas ask: a customer, a record or a case.
+/// The subject of a formula: a customer, a record or a case.
 pub trait FormulaSource {
-    /// The value of a field; `Missing` if there is none.
+    /// The value of a field, or `Missing`.
     ///
-    /// Fields of the site have the type that [`FormulaSchema`] gives them. A text that is no valid number or date
-    /// for its field is missing.
+    /// Custom fields have the type given by [`FormulaSchema`]. A stored value that is invalid for its field's type is
+    /// missing.
     fn field(&self, name: &str) -> Value<'_>;
 
-    /// When a record happened: what `age` counts from, and what makes a record the first or the last one.
-    /// `None` for a customer, whose `age` is a field as any other.
+    /// A record's event date, which `age`, `first` and `last` are based on. `None` for a customer, whose `age` is an
+    /// ordinary field.
     fn occurred_at(&self) -> Option<Date>;
 
-    /// Shows the records of a kind that belong to this one, the newest first. It ends after `most` of them:
-    /// those behind do not count, and reading them for each function of a formula could take minutes.
+    /// Visits up to `max` related records of a kind, newest first. Older ones are ignored, since reading them for every
+    /// aggregate of a formula could take minutes.
     fn for_each_record(&self, _kind: &str, _most: usize, _take: &mut dyn FnMut(&dyn FormulaSource)) {}
 }
 
-/// The names that the formulas of a site can use.
+/// The names available to a site's formulas.
 pub trait FormulaSchema {
-    /// The fields of the records of a kind, with the type of each; those of the customer for `None`. The
-    /// answer is `None` if there is no such kind.
+    /// The field types of a record kind, or of the customer if `kind` is `None`. Returns `None` for an unknown kind.
     fn fields(&self, kind: Option<&str>) -> Option<BTreeMap<String, Type>>;
 
     /// The kinds of records that belong to a customer.
@@ -75,18 +74,18 @@ pub enum Type {
     YesNo,
     /// A number, or an amount of money.
     Number,
-    /// Any text, also a telephone number, an address, or the id of something else.
+    /// Free text, including phone numbers, addresses and ids.
     Text,
-    /// One of these texts.
+    /// One of these strings.
     Choice(Vec<String>),
-    /// Several texts, such as tags.
+    /// A list of strings, such as tags.
     Texts,
-    /// A day or a time.
+    /// A date or a timestamp.
     Date,
     Span,
 }
 
-/// True for a word of the language, which a formula does not take for a name. Customers may have a field `age`.
+/// True for a keyword, which cannot be used as a field name. `age` is exempt, so that customers may have such a field.
 pub fn is_reserved_word(name: &str) -> bool {
     lexer::is_keyword(name) && !name.eq_ignore_ascii_case("age")
 }
@@ -94,30 +93,30 @@ pub fn is_reserved_word(name: &str) -> bool {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("character {at}: {what}; {next}")]
 pub struct FormulaError {
-    /// The place: a letter of the text, counted from 1.
+    /// The 1-based character position.
     pub at: usize,
     pub what: String,
-    /// The advice for its author.
+    /// A hint for fixing it.
     pub next: String,
 }
 
 impl FormulaError {
-    /// A fault behind so many letters.
+    /// An error at a 0-based character offset.
     fn new(before: usize, what: impl Into<String>, next: impl Into<String>) -> Self {
         Self { at: before + 1, what: what.into(), next: next.into() }
     }
 }
 
-/// A formula that was read. It is kept and sent as its text.
+/// A parsed formula. It is serialised as its source text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Formula {
     text: String,
     root: ExprNode,
-    /// Records that one function of it looks at.
+    /// The maximum number of records that each aggregate scans.
     records_max: usize,
 }
 
-/// The formula without a text, which is never true and has no value.
+/// The empty formula, which never matches and has no value.
 impl Default for Formula {
     fn default() -> Self {
         Self { text: String::new(), root: ExprNode { at: 0, expr: Expr::Known(Value::Missing) }, records_max: 0 }
@@ -125,16 +124,16 @@ impl Default for Formula {
 }
 
 impl Formula {
-    /// Reads a formula.
+    /// Parses a formula.
     ///
     /// # Errors
-    /// The first [`FormulaError`] in how it is written. [`check`](Self::check) finds those in what it means.
+    /// The first syntax error. Semantic errors are reported by [`check`](Self::check).
     pub fn parse(text: &str) -> Result<Self, FormulaError> {
         let parsed = parse::parse(text)?;
         Ok(Self {
             text: text.to_owned(),
             root: parsed.root,
-            // A word is one step for each record at most, so all functions together keep to the limit.
+            // Each token costs at most one step per record, so all aggregates together stay within the limit.
             records_max: limits::FORMULA_STEPS / parsed.repeated.max(1),
         })
     }
@@ -143,7 +142,7 @@ impl Formula {
         &self.text
     }
 
-    /// Its value for a customer; `Missing` if it cannot be worked out.
+    /// Evaluates it for a customer; `Missing` if it has no defined value.
     pub fn eval<'v>(&'v self, source: &'v dyn FormulaSource, clock: &ZonedClock<'_>) -> Value<'v> {
         self.work(clock).eval(&self.root, source)
     }
@@ -152,13 +151,13 @@ impl Formula {
         self.work(clock).eval_condition(&self.root, source)
     }
 
-    /// The reasons for its value, part by part: which condition was true, and with which values. These are the
-    /// customer's, so only somebody who may see them gets the reasons.
+    /// Traces the evaluation: each condition's result and operand values. These are customer data, so callers must
+    /// check access first.
     pub fn explain(&self, source: &dyn FormulaSource, clock: &ZonedClock<'_>) -> Vec<ExplanationLine> {
         explain::explain(&self.root, &self.work(clock), source)
     }
 
-    /// Finds unknown names, and values of types that do not fit, in the order of the text.
+    /// Reports unknown names and type errors, in source order.
     pub fn check(&self, names: &dyn FormulaSchema) -> Vec<FormulaError> {
         check::check_value(&self.root, names)
     }
@@ -167,7 +166,7 @@ impl Formula {
         check::check_condition(&self.root, names)
     }
 
-    /// The type of its value; `None` if a fault keeps it from being known.
+    /// The result type; `None` if an error prevents inferring it.
     pub fn result_type(&self, names: &dyn FormulaSchema) -> Option<Type> {
         check::infer_type(&self.root, names)
     }
@@ -195,8 +194,8 @@ impl Serialize for Formula {
     }
 }
 
-/// A text that this program cannot read becomes a formula that is never true, so that the rest of its site can
-/// still be read. It was checked when the site was applied.
+/// A formula that this version cannot parse deserialises to one that never matches, so that the rest of the site still
+/// loads. It was validated when the site was applied.
 impl<'de> Deserialize<'de> for Formula {
     fn deserialize<D: Deserializer<'de>>(reader: D) -> Result<Self, D::Error> {
         let text = String::deserialize(reader)?;

@@ -1,4 +1,4 @@
-//! Decimal numbers as whole millionths: every machine works them out alike, and money stays exact.
+//! Fixed-point numbers in millionths: arithmetic is deterministic, and money stays exact.
 
 use std::fmt;
 
@@ -6,9 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::ivr::value::{parse_decimal, split_currency, split_sign};
 
-/// Digits behind the point.
 const PLACES: u32 = 6;
-/// Millionths in one.
+/// One, in millionths.
 const ONE: i64 = 10_i64.pow(PLACES);
 
 /// A number or an amount of money, in millionths. Its largest value is about nine trillion.
@@ -17,17 +16,17 @@ const ONE: i64 = 10_i64.pow(PLACES);
 pub struct Number(pub i64);
 
 impl Number {
-    /// A whole number; one beyond the largest value becomes that.
+    /// Converts an integer, saturating on overflow.
     pub fn from_int(number: i64) -> Self {
         Self(number.saturating_mul(ONE))
     }
 
-    /// Reads a number or an amount of money as people write it: `1,234.50`, `12,5`, `€ 20`, `-3`. These are
-    /// the rules by which announcements say such values.
+    /// Parses a number or an amount in common notations: `1,234.50`, `12,5`, `€ 20`, `-3`. Announcements use the same
+    /// parser.
     pub fn parse(text: &str) -> Option<Self> {
         let (before, rest) = split_sign(text.trim());
         let (rest, _) = split_currency(rest);
-        // Some write "$-5", others "-$5".
+        // Accept both "$-5" and "-$5".
         let (within, digits) = split_sign(rest);
         let (whole, decimals) = parse_decimal(digits)?;
         let size = Self::from_parts(whole, decimals)?;
@@ -35,7 +34,7 @@ impl Number {
         Some(if is_negative { Self(-size.0) } else { size })
     }
 
-    /// The number with this whole part and these decimals. Decimals beyond the sixth are left out.
+    /// Builds a number from its integer part and decimals, truncated to six places.
     pub(super) fn from_parts(whole: u64, decimals: &str) -> Option<Self> {
         let digits = decimals.bytes().chain(std::iter::repeat(b'0'));
         let millionths =
@@ -60,7 +59,7 @@ impl Number {
         quotient(i128::from(self.0) * i128::from(ONE), other.0.into()).map(Self)
     }
 
-    /// The nearest number with so many digits behind the point; `None` if that is too large.
+    /// Rounds to `places` decimal places; `None` on overflow.
     pub fn rounded(self, places: u32) -> Option<Self> {
         let step = 10_i64.pow(PLACES.saturating_sub(places));
         let steps = quotient(self.0.into(), step.into())?;
@@ -72,7 +71,7 @@ impl Number {
     }
 }
 
-/// The nearest whole number to a quotient; a half is rounded away from zero, as people do with money.
+/// Integer division that rounds half away from zero, as is usual for money.
 fn quotient(number: i128, by: i128) -> Option<i64> {
     let (whole, rest) = (number.checked_div(by)?, number.checked_rem(by)?);
     let is_half = rest.unsigned_abs() * 2 >= by.unsigned_abs();

@@ -1,4 +1,4 @@
-//! Makes the parts of a formula from its words. The first fault ends this; it says where, and what to write.
+//! A recursive-descent parser. It stops at the first error, and reports its position and a hint.
 
 use std::borrow::Cow;
 
@@ -15,16 +15,16 @@ use crate::nearest::nearest;
 
 pub(super) struct ParsedFormula {
     pub root: ExprNode,
-    /// Words of the functions of records, which are worked out again for each record.
+    /// The number of tokens inside aggregates, which are evaluated once per record.
     pub repeated: usize,
 }
 
 type Read = Result<ExprNode, FormulaError>;
 
-/// The advice where a value is missing.
+/// The hint for a missing value.
 const A_VALUE: &str = "add a field, a number or a quoted string";
 
-/// Words that people write in the place of ours, with the advice for them.
+/// Common substitutes for our keywords, each with a hint.
 const SLIPS: [(&str, &str); 13] = [
     ("starts", "use `begins with`"),
     ("like", "use `contains`"),
@@ -60,7 +60,7 @@ pub(super) fn parse(text: &str) -> Result<ParsedFormula, FormulaError> {
     }
 }
 
-/// The fault that a word follows something complete.
+/// The error for a token that follows a complete expression.
 fn left_over(found: &SpannedToken) -> FormulaError {
     let next = match &found.word {
         FormulaToken::Name(name) => {
@@ -83,20 +83,20 @@ fn left_over(found: &SpannedToken) -> FormulaError {
 }
 
 struct Parser<'w> {
-    /// The words that are still to be read.
+    /// The remaining tokens.
     ahead: &'w [SpannedToken],
-    /// Letters of the text.
+    /// The length of the input in characters.
     end: usize,
-    /// Parts within parts, so far.
+    /// The current nesting depth.
     depth: usize,
-    /// True within the condition for records.
+    /// True inside an aggregate's filter.
     is_of_records: bool,
-    /// Words of the functions of records so far.
+    /// The number of tokens inside aggregates so far.
     repeated: usize,
 }
 
 impl Parser<'_> {
-    /// Letters before the next word.
+    /// The character offset of the next token.
     fn at(&self) -> usize {
         self.ahead.first().map_or(self.end, |found| found.at)
     }
@@ -131,7 +131,7 @@ impl Parser<'_> {
         is_next
     }
 
-    /// The fault that something is missing before the next word.
+    /// The error for something missing before the next token.
     fn missing(&self, what: &str, next: &str) -> FormulaError {
         let place = match self.ahead.first() {
             Some(found) => format!("before `{}`", truncate(&found.text)),
@@ -140,7 +140,7 @@ impl Parser<'_> {
         FormulaError::new(self.at(), format!("expected {what} {place}"), next)
     }
 
-    /// Ends a bracket.
+    /// Consumes a closing bracket.
     fn close(&mut self, bracket: &str) -> Result<(), FormulaError> {
         if self.take_sign(bracket) {
             return Ok(());
@@ -152,7 +152,7 @@ impl Parser<'_> {
         }
     }
 
-    /// Reads a part within another.
+    /// Parses a nested expression, enforcing the depth limit.
     fn deeper(&mut self, read: fn(&mut Self) -> Read) -> Read {
         if self.depth == limits::FORMULA_DEPTH {
             let next = "simplify it, or split it into two formulas";
@@ -164,7 +164,6 @@ impl Parser<'_> {
         Ok(part)
     }
 
-    /// Any value or condition.
     fn any(&mut self) -> Read {
         self.deeper(Self::either)
     }
@@ -177,7 +176,7 @@ impl Parser<'_> {
         self.joined("and", Self::negation, Expr::All)
     }
 
-    /// One operand, or several with `word` between them.
+    /// Parses one operand, or several separated by `keyword`.
     fn joined(&mut self, word: &str, read: fn(&mut Self) -> Read, join: fn(Vec<ExprNode>) -> Expr) -> Read {
         let at = self.at();
         let first = read(self)?;
@@ -215,7 +214,7 @@ impl Parser<'_> {
             let of = Box::new(left);
             Expr::Missing { of, is_not }
         } else if is {
-            // As in the flows of a site: `when = "state", is = "sent"`.
+            // Mirrors the syntax of flow conditions: `when = "state", is = "sent"`.
             let test = if is_not { CompareOp::Unequal } else { CompareOp::Equal };
             return self.compare(at, left, test);
         } else if is_not {
@@ -258,7 +257,7 @@ impl Parser<'_> {
         Ok(Expr::Among(Box::new(InList { value, is_not, list })))
     }
 
-    /// Parts with commas between them, up to the end of their bracket.
+    /// Parses a comma-separated list and its closing bracket.
     fn list(&mut self, bracket: &str) -> Result<Vec<ExprNode>, FormulaError> {
         let mut list = vec![self.any()?];
         while self.take_sign(",") {
@@ -276,7 +275,7 @@ impl Parser<'_> {
         self.chain([ArithOp::Times, ArithOp::Over], Self::signed)
     }
 
-    /// Parts with these signs between them.
+    /// Parses a left-associative chain of these operators.
     fn chain(&mut self, signs: [ArithOp; 2], read: fn(&mut Self) -> Read) -> Read {
         let at = self.at();
         let first = read(self)?;
@@ -310,7 +309,7 @@ impl Parser<'_> {
         Ok(ExprNode { at, expr })
     }
 
-    /// A value that is not put together from others without a bracket.
+    /// Parses a literal, name, function call or parenthesised expression.
     fn single(&mut self) -> Read {
         let (at, ahead) = (self.at(), self.ahead);
         if self.take_sign("(") {
@@ -336,7 +335,7 @@ impl Parser<'_> {
         Ok(ExprNode { at, expr })
     }
 
-    /// A number, or a length of time if a unit follows.
+    /// Parses a number, or a duration if a unit follows.
     fn amount(&mut self, at: usize, number: Number) -> Read {
         let unit = match self.ahead.first().map(|found| &found.word) {
             Some(FormulaToken::Name(name)) => Span::from_unit(name),
@@ -360,7 +359,7 @@ impl Parser<'_> {
         Ok(ExprNode { at, expr })
     }
 
-    /// The part that begins with a name, which has been passed.
+    /// Parses an expression that starts with `name`, which has been consumed.
     fn named(&mut self, at: usize, name: &str) -> Read {
         let small = name.to_ascii_lowercase();
         if !is_keyword(name) && self.take_sign("(") {
@@ -409,7 +408,7 @@ impl Parser<'_> {
         Err(self.missing(&format!("`{word}`"), next))
     }
 
-    /// A function, behind its name in small letters and the bracket.
+    /// Parses a function call after its opening parenthesis. `name` is in lower case.
     fn call(&mut self, at: usize, name: &str) -> Read {
         if let Some(fold) = AggregateFn::from_name(name) {
             return self.records(at, name, fold);
@@ -434,7 +433,7 @@ impl Parser<'_> {
         Ok(ExprNode { at, expr })
     }
 
-    /// A function of records, behind its name and the bracket.
+    /// Parses an aggregate after its opening parenthesis.
     fn records(&mut self, at: usize, name: &str, fold: AggregateFn) -> Read {
         if self.is_of_records {
             let next = "make it a separate condition, joined with `and`";

@@ -1,4 +1,4 @@
-//! Formulas for a made-up customer: the one of `docs/reference/formulas.md`, with every example of that page.
+//! Tests formulas against the example customer of `docs/reference/formulas.md`, including every example on that page.
 
 use std::borrow::Cow;
 use std::cell::Cell;
@@ -11,10 +11,10 @@ use crate::encoding::{decode, encode};
 use crate::time::TimeMs;
 
 const PAGE: &str = include_str!("../../../../../docs/reference/formulas.md");
-/// The afternoon of 2026-09-21, the day of the page.
+/// The afternoon of 2026-09-21, the date that the reference assumes.
 const NOW: TimeMs = TimeMs(1_790_000_000_000);
 
-/// Something with fields, and records that belong to it.
+/// An in-memory customer or record.
 #[derive(Debug, Default)]
 struct Made {
     happened: Option<Date>,
@@ -60,7 +60,7 @@ fn formula(text: &str) -> Formula {
     Formula::parse(text).unwrap_or_else(|fault| panic!("{text}: {fault}"))
 }
 
-/// The value of a formula for nobody.
+/// Parses a table cell into a value, by evaluating it against an empty fixture.
 fn literal(text: &str) -> Value<'static> {
     match text {
         "missing" => Value::Missing,
@@ -84,14 +84,14 @@ fn type_of(value: &Value<'_>) -> Type {
     }
 }
 
-/// The cells of a line of a table, without the backticks around code.
+/// The cells of a Markdown table row, with code spans unwrapped.
 fn cells(line: &'static str) -> Vec<&'static str> {
     let cells = line.trim_matches('|').split('|').map(str::trim);
     let code = |cell: &'static str| cell.strip_prefix('`').and_then(|rest| rest.strip_suffix('`'));
     cells.map(|cell| code(cell).unwrap_or(cell)).collect()
 }
 
-/// The rows of all tables of the page with this head, which has so many cells.
+/// The rows of all tables in the reference that have this header.
 fn rows<const CELLS: usize>(head: [&str; CELLS]) -> Vec<[&'static str; CELLS]> {
     let mut is_in = false;
     let mut rows = Vec::new();
@@ -109,7 +109,7 @@ fn rows<const CELLS: usize>(head: [&str; CELLS]) -> Vec<[&'static str; CELLS]> {
     rows
 }
 
-/// A record of the page, whose first cell is the day on which it happened.
+/// Builds a record from a table row whose first cell is its event date.
 fn record(names: &[&str], values: &[&'static str]) -> Made {
     let Value::Date(happened) = literal(values[0]) else {
         panic!("{} is no day", values[0]);
@@ -123,7 +123,7 @@ fn record(names: &[&str], values: &[&'static str]) -> Made {
     record
 }
 
-/// The customer of the page.
+/// The reference's example customer.
 static CUSTOMER: LazyLock<Made> = LazyLock::new(|| {
     let mut customer = Made::default();
     for [name, holds, value] in rows(["Field", "Type", "Value"]) {
@@ -374,7 +374,7 @@ fn a_time_lies_in_the_day_of_the_companys_clock() {
     assert!(!seen.matches(&customer, &clock()));
 }
 
-/// A dealer with purchases without end; counts how many were shown.
+/// A source with unlimited records, which counts how many were visited.
 #[derive(Default)]
 struct Dealer {
     shown: Cell<usize>,
@@ -430,7 +430,7 @@ fn a_formula_is_kept_as_its_text() {
     assert!(!unread.matches(&*CUSTOMER, &clock()));
 }
 
-/// Words of which many rows make a formula.
+/// Fragments that often combine into a valid formula.
 const WORDS: [&str; 44] = [
     "tier",
     "discount",
@@ -478,7 +478,7 @@ const WORDS: [&str; 44] = [
     "days_since(",
 ];
 
-/// Formulas in which everything stands where it can.
+/// Generates syntactically valid formulas.
 fn written() -> impl Strategy<Value = String> {
     let value = prop::sample::select(WORDS[..19].to_vec()).prop_map(String::from);
     value.prop_recursive(5, 40, 3, |inner| {
@@ -509,7 +509,7 @@ fn written() -> impl Strategy<Value = String> {
     })
 }
 
-/// Works a formula out in every way, and reads it again as it is shown.
+/// Checks, evaluates and explains a formula, and verifies that printing it round-trips.
 fn try_all(text: &str) -> Result<(), TestCaseError> {
     let customer = &*CUSTOMER;
     let Ok(formula) = Formula::parse(text) else {

@@ -1,20 +1,20 @@
-//! Finds the names that a formula uses.
+//! Collects the names that a formula refers to.
 
 use std::collections::BTreeSet;
 
 use super::ast::{Expr, ExprNode};
 
-/// The names that a formula uses.
+/// The fields and record kinds that a formula refers to.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FormulaRefs<'f> {
     /// Fields of the customer.
     pub fields: BTreeSet<&'f str>,
-    /// Kinds of records, each with a field of them. The field is empty where records are counted.
+    /// Pairs of record kind and field. The field is empty for `count`.
     pub records: BTreeSet<(&'f str, &'f str)>,
 }
 
 impl<'f> FormulaRefs<'f> {
-    /// Adds the names in a part. `kind` is that of the records for which the part is a condition, if it is one.
+    /// Adds the names in `node`. `kind` is the record kind of the enclosing aggregate, if any.
     pub(super) fn add(&mut self, part: &'f ExprNode, kind: Option<&'f str>) {
         match &part.expr {
             Expr::Known(_) | Expr::Today | Expr::Now => {}

@@ -1,4 +1,4 @@
-//! Values of formulas, and how they are compared.
+//! Formula values and their comparison.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
@@ -8,24 +8,23 @@ use super::date::{Date, Span, ZonedClock};
 use super::number::Number;
 use crate::limits;
 
-/// Something that a formula knows or works out.
+/// An operand or result of a formula.
 ///
-/// Values of different types cannot be compared, nor can anything be with a missing value: then no
-/// comparison holds. Letters of texts from A to Z are the same large and small, as in the search for
-/// customers; what is large and small among others differs between versions of Unicode.
+/// Any comparison between different types, or with a missing value, is false. String comparison ignores ASCII case
+/// only, like the customer search, because other case mappings differ between Unicode versions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Value<'a> {
-    /// Nothing is known, or it cannot be worked out.
+    /// Unset or undefined.
     #[default]
     Missing,
     YesNo(bool),
     /// A number, or an amount of money in the company's currency.
     Number(Number),
-    /// A text. An empty one counts as missing.
+    /// An empty string counts as missing.
     Text(Cow<'a, str>),
-    /// Several texts, such as the tags of a customer. None at all count as missing.
+    /// A list of strings, such as a customer's tags. An empty list counts as missing.
     Texts(Cow<'a, BTreeSet<String>>),
-    /// A day or a time.
+    /// A date or a timestamp.
     Date(Date),
     Span(Span),
 }
@@ -55,7 +54,7 @@ impl Value<'_> {
         }
     }
 
-    /// The same, or `Missing` if it is an empty text or no text at all.
+    /// Maps an empty string or list to `Missing`.
     pub(super) fn empty_as_missing(self) -> Self {
         let is_empty = match &self {
             Self::Text(text) => text.is_empty(),
@@ -69,7 +68,7 @@ impl Value<'_> {
         matches!(self, Self::Missing)
     }
 
-    /// Which of two values is smaller; `None` if they cannot be compared.
+    /// Orders two values; `None` if they are not comparable.
     pub(super) fn compare(&self, other: &Value<'_>, clock: &ZonedClock<'_>) -> Option<Ordering> {
         match (self, other) {
             (Self::YesNo(left), Value::YesNo(right)) => Some(left.cmp(right)),
@@ -93,19 +92,19 @@ impl Value<'_> {
         }
     }
 
-    /// True if a text has `part` in it, or if one of several texts is `part`.
+    /// True if a string contains `needle`, or a list has it as an item.
     pub(super) fn contains(&self, part: &Value<'_>) -> bool {
         self.has(part, |text, part| text.contains(part), |one, part| one == part)
     }
 
-    /// True if a text, or one of several, begins with `start`.
+    /// True if a string, or any item of a list, starts with `prefix`.
     pub(super) fn starts_with(&self, start: &Value<'_>) -> bool {
         let begins = |text: &str, start: &str| text.starts_with(start);
         self.has(start, begins, begins)
     }
 
-    /// Compares a text with a part as `whole` says, or each of several texts as `each` says. Both get small
-    /// letters.
+    /// Matches `needle` against a string with `on_text`, or against each list item with `on_item`. Both receive
+    /// lower-case arguments.
     fn has(&self, part: &Value<'_>, whole: impl Fn(&str, &str) -> bool, each: impl Fn(&str, &str) -> bool) -> bool {
         let Value::Text(part) = part else {
             return false;
@@ -118,7 +117,7 @@ impl Value<'_> {
         }
     }
 
-    /// The value as explanations and formulas write it. Long texts are cut.
+    /// Formats the value for explanations and formulas. Long strings are truncated.
     pub fn display(&self, clock: &ZonedClock<'_>) -> String {
         match self {
             Self::Missing => String::from("missing"),
@@ -135,12 +134,12 @@ impl Value<'_> {
     }
 }
 
-/// A text in quotes that it does not contain.
+/// Wraps a string in the kind of quotes that it does not contain.
 pub(super) fn quoted(text: &str) -> String {
     if text.contains('"') { format!("'{text}'") } else { format!("\"{text}\"") }
 }
 
-/// The beginning of a text, in one line.
+/// Truncates text for display on a single line.
 pub(super) fn truncate(text: &str) -> String {
     let in_line = |letter: char| if letter.is_control() { ' ' } else { letter };
     let letters = text.chars().take(limits::FORMULA_SHOWN);

@@ -1,7 +1,7 @@
-//! How many customers have which standing. Each change of a customer changes these numbers in the same commit, so
-//! they always are the sums over all customers.
+//! Aggregate segmentation counts. They are updated in the same commit as each customer, so they always equal the sums
+//! over all customers.
 //!
-//! Each client company has a row of its own, and so have the customers of none. All rows together are the company's.
+//! There is one row per client, and one for customers without a client. The tenant's totals are the sum of all rows.
 
 use std::collections::BTreeMap;
 
@@ -15,41 +15,41 @@ use crate::keys::tagged_key;
 use crate::ports::{RowsRead, Table};
 use crate::scan::scan_all;
 
-/// Begins the keys of these rows behind the tenant.
+/// The key tag of these rows, after the tenant.
 const COUNTS: u8 = b'c';
 
-/// How many customers have which standing, and how they have answered offers.
+/// Customer counts by derived profile, and offer response counts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[serde(rename = "StandingCounts")]
 pub struct ProfileCounts {
-    /// All of them.
+    /// All customers.
     pub customers: i64,
-    /// Those of whom all key fields are known, and confirmed where the site wants that.
+    /// Customers whose key fields are all populated, and confirmed where required.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub effective: i64,
-    /// Those who lack a key field, by its name. A customer may lack several.
+    /// Customers missing each key field. A customer may be missing several.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub missing: BTreeMap<String, i64>,
-    /// Those of whom a key field is known, but not confirmed, by its name.
+    /// Customers with an unconfirmed value, by key field.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub unconfirmed: BTreeMap<String, i64>,
-    /// Those in a segment at least.
+    /// Customers in at least one segment.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub in_segments: i64,
-    /// Those in a segment, by its name. A customer may be in several.
+    /// Customers per segment. A customer may be in several.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub segments: BTreeMap<String, i64>,
-    /// Those who are worth something by one value at least.
+    /// Customers with at least one truthy computed value.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub valued: i64,
-    /// Those with an offer on their card.
+    /// Customers with an offer in their screen pop.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub with_offer: i64,
-    /// Talks in which the offer of a segment was taken, by its name.
+    /// Calls in which the offer was accepted, by segment.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub taken: BTreeMap<String, i64>,
-    /// The same for offers that were declined.
+    /// Calls in which the offer was declined, by segment.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub declined: BTreeMap<String, i64>,
 }
@@ -79,7 +79,7 @@ impl ProfileCounts {
         }
     }
 
-    /// Adds others so many times; with -1 they are taken away.
+    /// Adds `other` multiplied by `factor`; -1 subtracts it.
     pub fn add(&mut self, other: &Self, times: i64) {
         let Self {
             customers,
@@ -120,7 +120,7 @@ impl ProfileCounts {
     }
 }
 
-/// Key of the numbers of a client company, or of the customers of none.
+/// Key of a client's counts, or of those of customers without a client.
 pub fn counts_key(tenant: &TenantId, client: Option<&ClientName>) -> Vec<u8> {
     tagged_key(tenant, COUNTS, client.map_or("", ClientName::as_str))
 }

@@ -1,15 +1,15 @@
-//! The standing of a customer: what the exchange has worked out by the rules of the site. Which key fields are
-//! missing, what the customer is worth, to which segments the customer belongs, and so which tier and which offer.
+//! Customer segmentation. The site's rules derive each customer's missing key fields, computed values and segments, and
+//! from these a tier and an offer.
 //!
-//! | file | purpose |
+//! | module | purpose |
 //! |---|---|
-//! | `sorting` | works out very many customers outside of `apply`, portion by portion |
-//! | `spread` | finds from which value on customers are among the best |
-//! | `counts` | how many customers have which standing |
-//! | `names` | what formulas know of all this |
+//! | `resegment` | re-segments all customers in batches, outside `apply` |
+//! | `distribution` | finds the thresholds of percentile segments |
+//! | `counts` | aggregate customer counts |
+//! | `names` | exposes the derived data to formulas |
 //!
-//! Values are worked out first, then segments in the order of the site: the rule of a segment may use all values,
-//! and the segments before it. `apply` and the node that sorts everybody use the same [`SegmentationRules`], so they agree.
+//! Values are computed first, then segments in configuration order, so a segment's rule may use all values and all
+//! earlier segments. `apply` and the re-segmentation job share [`SegmentationRules`], so they agree.
 
 mod counts;
 mod names;
@@ -42,46 +42,46 @@ use crate::time::TimeMs;
 #[serde(default)]
 #[serde(rename = "CustomerStanding")]
 pub struct DerivedProfile {
-    /// Key fields that are missing, in the order of the site.
+    /// Missing key fields, in configuration order.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub missing: Vec<String>,
-    /// Key fields that are there and still have to be confirmed, in the order of the site.
+    /// Populated key fields that still need confirmation, in configuration order.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub unconfirmed: Vec<String>,
-    /// Values by name. One that cannot be worked out is not there.
+    /// Computed values, by name. Those that evaluate to missing are omitted.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub values: BTreeMap<String, DerivedValue>,
-    /// Segments to which the customer belongs, by name.
+    /// The names of the customer's segments.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub segments: BTreeSet<String>,
-    /// The tier that follows from them. One that a person has written counts before it.
+    /// The tier derived from the segments. A manually set tier takes precedence.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub tier: Option<String>,
-    /// The segment whose offer stands on the customer's card.
+    /// The segment whose offer is shown in the screen pop.
     #[serde(skip_serializing_if = "crate::encoding::is_default")]
     pub strategy: Option<String>,
 }
 
 impl DerivedProfile {
-    /// True if all key fields are known, and confirmed where the site wants that.
+    /// True if all key fields are populated, and confirmed where required.
     pub fn is_complete(&self) -> bool {
         self.missing.is_empty() && self.unconfirmed.is_empty()
     }
 }
 
-/// A value of a customer as it is kept.
+/// A computed value in its stored form.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Worth")]
 pub enum DerivedValue {
     Number(Number),
     Text(String),
-    /// So many days after 1970-01-01.
+    /// Days since 1970-01-01.
     Day(i32),
     Yes(bool),
 }
 
 impl DerivedValue {
-    /// The result of a formula as it is kept; `None` if there is nothing to keep.
+    /// Converts a formula's result; `None` if it is missing or of a type that is not stored.
     fn of(value: &Value<'_>, clock: &ZonedClock<'_>) -> Option<Self> {
         Some(match value {
             Value::Number(number) => Self::Number(*number),
@@ -92,7 +92,7 @@ impl DerivedValue {
         })
     }
 
-    /// The same for formulas.
+    /// Converts it back to a formula value.
     pub fn value(&self) -> Value<'_> {
         match self {
             Self::Number(number) => Value::Number(*number),
@@ -102,7 +102,7 @@ impl DerivedValue {
         }
     }
 
-    /// False for 0 and `no`: the customer is worth something by any other value.
+    /// False for 0 and `no`; true for any other value.
     pub fn is_truthy(&self) -> bool {
         match self {
             Self::Number(number) => *number != Number::default(),
@@ -114,35 +114,33 @@ impl DerivedValue {
     pub fn display(&self) -> String {
         match self {
             Self::Text(text) => text.clone(),
-            // A day is the same by every clock.
+            // A calendar day does not depend on the time zone.
             Self::Number(_) | Self::Day(_) | Self::Yes(_) => self.value().display(&ZonedClock::utc(TimeMs(0))),
         }
     }
 }
 
 named_enum! {
-    /// The answer of a customer to an offer.
+    /// A customer's response to an offer.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     pub enum OfferResult {
-        /// The customer has accepted it.
         Taken = "taken",
-        /// The customer does not want it.
         Declined = "declined",
     }
 }
 
-/// The last offer that a customer has answered.
+/// The last offer that a customer responded to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Offered")]
 pub struct LastOffer {
     pub segment: String,
     pub result: OfferResult,
-    /// When the answer was written down.
+    /// When the response was recorded.
     pub at: TimeMs,
 }
 
 impl Customer {
-    /// The tier of the customer: the one that a person has written, or else the one that follows from the segments.
+    /// The manually set tier, or else the one derived from the segments.
     pub fn tier(&self) -> Option<&str> {
         let written = self.profile.tier.as_deref();
         written.or(self.standing.tier.as_deref())
@@ -154,12 +152,12 @@ pub struct SegmentationRules<'s> {
     site: &'s Site,
     values: Vec<&'s ValueSpec>,
     needs: RequiredFacts,
-    /// From which value on customers are among the best of a segment, by its name.
+    /// The minimum value for each percentile segment, by segment name.
     least: BTreeMap<&'s str, Number>,
 }
 
 impl<'s> SegmentationRules<'s> {
-    /// The rules of a site, with what the last look at all customers has found.
+    /// A site's rules, with the thresholds from the last full scan.
     pub fn new(site: &'s Site, thresholds: &Thresholds) -> Self {
         let (values, segments) = (site.computed_values(), &site.standing.segments);
         let rules = segments.iter().filter_map(|one| one.when.as_ref());
@@ -167,21 +165,21 @@ impl<'s> SegmentationRules<'s> {
         let needs = RequiredFacts::for_formulas(site, formulas.chain(rules));
         let least = segments.iter().filter_map(|one| {
             let known = thresholds.get(&one.name)?;
-            // Another formula may have the name by now.
+            // The value's formula may have changed since the threshold was computed.
             let same = values.iter().find(|value| value.name == one.by)?;
             (known.formula == same.formula.text()).then_some((one.name.as_str(), known.least))
         });
         Self { site, needs, least: least.collect(), values }
     }
 
-    /// The same rules for customers who have just been made: nothing belongs to them yet.
+    /// Skips loading records, contacts, cases and tasks, which a new customer cannot have yet.
     #[must_use]
     pub fn for_new_customers(self) -> Self {
         let needs = RequiredFacts { links: self.needs.links, ..RequiredFacts::default() };
         Self { needs, ..self }
     }
 
-    /// The same rules with everything that another formula needs.
+    /// Also loads the facts that `formula` requires.
     #[must_use]
     pub fn with_formula(mut self, formula: &Formula) -> Self {
         let RequiredFacts { kinds, contacts, cases, tasks, links } = RequiredFacts::for_formulas(self.site, [formula]);
@@ -197,13 +195,13 @@ impl<'s> SegmentationRules<'s> {
         self.site
     }
 
-    /// True if some segments take only the best of their customers.
+    /// True if any segment is limited to a top percentile.
     pub fn has_percentile_segments(&self) -> bool {
         let mut segments = self.site.standing.segments.iter();
         segments.any(|one| one.top_percent.is_some())
     }
 
-    /// The facts about a customer, with values and segments as they are now, whatever was worked out before.
+    /// Loads a customer's facts, and recomputes the values and segments from scratch.
     pub fn facts(&self, rows: &(impl RowsRead + ?Sized), mut customer: Customer, now: TimeMs) -> CustomerFacts<'s> {
         let fields = &self.site.records.customer_fields;
         customer.standing = DerivedProfile {
@@ -232,7 +230,7 @@ impl<'s> SegmentationRules<'s> {
         self.segmented(rows, customer, now).standing
     }
 
-    /// A customer with the standing as it is now.
+    /// Returns the customer with a recomputed derived profile.
     pub fn segmented(&self, rows: &(impl RowsRead + ?Sized), customer: Customer, now: TimeMs) -> Customer {
         let mut customer = self.facts(rows, customer, now).customer;
         let standing = &mut customer.standing;
@@ -244,7 +242,7 @@ impl<'s> SegmentationRules<'s> {
         customer
     }
 
-    /// True unless the segment takes only the best, and the customer is not among them.
+    /// True unless this is a percentile segment and the customer is below its threshold.
     fn is_best(&self, spec: &SegmentSpec, facts: &CustomerFacts<'_>) -> bool {
         if spec.top_percent.is_none() {
             return true;
@@ -253,7 +251,7 @@ impl<'s> SegmentationRules<'s> {
         number_of(facts, &spec.by).zip(least.copied()).is_some_and(|(own, least)| own >= least)
     }
 
-    /// Notes the value of a customer for each segment that takes only the best.
+    /// Adds a customer's value to the distribution of each percentile segment whose condition the customer meets.
     fn weigh(
         &self,
         rows: &(impl RowsRead + ?Sized),
@@ -271,8 +269,8 @@ impl<'s> SegmentationRules<'s> {
         }
     }
 
-    /// The thresholds that follow from the values of all customers. One that still does well stays as it was
-    /// `before`, so that nobody changes the segment from day to day.
+    /// Computes thresholds from the distributions. A threshold from `before` that is still close enough is kept, so
+    /// that customers do not flap between segments from day to day.
     fn thresholds(&self, spreads: &ValueDistributions, before: &Thresholds) -> Thresholds {
         let segments = self.site.standing.segments.iter();
         let all = segments.filter_map(|one| {
@@ -288,13 +286,13 @@ impl<'s> SegmentationRules<'s> {
     }
 }
 
-/// True if the condition of a segment holds for a customer.
+/// True if a customer meets a segment's condition.
 fn meets(spec: &SegmentSpec, facts: &CustomerFacts<'_>, clock: &ZonedClock<'_>) -> bool {
     let when = spec.when.as_ref();
     when.is_none_or(|when| when.matches(facts, clock))
 }
 
-/// A value of a customer, if it is a number.
+/// A customer's computed value, if it is numeric.
 fn number_of(facts: &CustomerFacts<'_>, name: &str) -> Option<Number> {
     match facts.customer.standing.values.get(name)? {
         DerivedValue::Number(number) => Some(*number),

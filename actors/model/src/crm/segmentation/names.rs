@@ -1,7 +1,7 @@
-//! The names that formulas have for what was worked out about a customer: each value, and `segments`.
+//! The formula names of derived data: each computed value, and `segments`.
 //!
-//! A field that the site declares keeps its name. Formulas of values know only what people have written, see
-//! [`BaseSchema`]: no value depends on another one.
+//! A declared field of the same name takes precedence. The formulas of computed values see only stored data (see
+//! [`BaseSchema`]), so no value depends on another.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -11,7 +11,7 @@ use crate::crm::field::find_spec;
 use crate::crm::formula::{FormulaSchema, Type, Value};
 use crate::site::Site;
 
-/// The name under which formulas have the segments of a customer.
+/// The formula name of a customer's segments.
 pub const SEGMENTS: &str = "segments";
 
 pub(in crate::crm) fn add_derived_names(site: &Site, all: &mut BTreeMap<String, Type>) {
@@ -22,19 +22,19 @@ pub(in crate::crm) fn add_derived_names(site: &Site, all: &mut BTreeMap<String, 
     all.entry(SEGMENTS.to_owned()).or_insert(Type::Texts);
 }
 
-/// True for the name of something that is worked out.
+/// True if `name` refers to derived data.
 fn is_worked_out(site: &Site, name: &str) -> bool {
     let is_declared = find_spec(&site.records.customer_fields, name).is_some();
     !is_declared && (name == SEGMENTS || site.has_computed_value(name))
 }
 
-/// Something that was worked out about a customer; `None` for a name that means something else.
+/// A customer's derived value; `None` if `name` does not refer to one.
 pub(in crate::crm) fn derived_value<'c>(site: &Site, customer: &'c Customer, name: &str) -> Option<Value<'c>> {
     let standing = &customer.standing;
     let value = match standing.values.get(name) {
         Some(worth) => worth.value(),
         None if name == SEGMENTS => Value::Texts(Cow::Borrowed(&standing.segments)),
-        // Otherwise it would be a text that an import has left under this name.
+        // Do not fall through to a string that an import may have left under this name.
         None if site.has_computed_value(name) => Value::Missing,
         None => return None,
     };
@@ -42,7 +42,7 @@ pub(in crate::crm) fn derived_value<'c>(site: &Site, customer: &'c Customer, nam
     (!is_declared).then_some(value)
 }
 
-/// The names of a site without those that are worked out.
+/// A site's schema without the derived names.
 pub struct BaseSchema<'s>(pub &'s Site);
 
 impl FormulaSchema for BaseSchema<'_> {

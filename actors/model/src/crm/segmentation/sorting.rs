@@ -1,11 +1,11 @@
-//! Sorts all customers anew after a change of the rules, and once a day, because time passes.
+//! Re-segments all customers after a rule change, and daily, because rules can depend on the date.
 //!
-//! One node works them out from its copy of the rows, outside of `apply`, and commits only what has changed. Each
-//! portion says behind which customer it begins, so that another node can go on, and two nodes do no harm.
+//! One node evaluates the rules against its replica, outside `apply`, and commits only the differences. Each batch
+//! names the cursor that it starts from, so another node can resume, and two concurrent nodes do no harm.
 //!
-//! Something may happen to a customer after the node has looked. Then `apply` has sorted the customer by itself, and
-//! the portion leaves the customer as that is: the row of a customer has the log index of the last such entry
-//! ([`Customer::touched`]), and a portion the one up to which its node had read.
+//! A customer may change after the node has read it. `apply` has then re-segmented that customer itself, and the batch
+//! must not overwrite the result. To detect this, each customer row carries the log index of its last change
+//! ([`Customer::touched`]), and each batch the index that its node had read up to.
 
 use serde::{Deserialize, Serialize};
 
@@ -23,30 +23,30 @@ use crate::ports::{RowsRead, Table};
 use crate::site::Site;
 use crate::time::TimeMs;
 
-/// Ends the key of this row behind the tenant.
+/// The key tag of the progress row, after the tenant.
 const SORTING: u8 = b's';
 
-/// A look at all customers: by which rules, and for which day.
+/// Identifies a pass over all customers by its rules and day.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "SortingRound")]
 pub struct SegmentationRound {
     /// A hash of the rules.
     pub rules: u64,
-    /// The day by the company's clock, in days after 1970-01-01.
+    /// The site's local day, in days since 1970-01-01.
     pub day: i32,
-    /// The end of the last import, if that can change who is among the best.
+    /// The end of the last import, if it can affect percentile segments.
     #[serde(default, skip_serializing_if = "crate::encoding::is_default")]
     pub imported_at: Option<TimeMs>,
 }
 
 impl SegmentationRound {
-    /// The round that a site needs at this time. `imported_at` is the end of the last import: the customers whom it
-    /// has changed are sorted already, but others may have come to the best ones, or be among them no more.
+    /// The round that a site needs at this time. `imported_at` is the end of the last import: the imported customers
+    /// are already segmented, but the percentile thresholds may have moved for the others.
     pub fn for_site(site: &Site, now: TimeMs, imported_at: Option<TimeMs>) -> Self {
         let (records, standing) = (&site.records, &site.standing);
         let mut segments = standing.segments.iter();
         let has_best = segments.any(|one| one.top_percent.is_some());
-        // A campaign sorts nobody.
+        // Campaigns do not affect segmentation, so they are left out of the hash.
         let rules = encode(&(
             (&records.customer_fields, &records.kinds, &records.cases),
             &standing.values,
@@ -60,8 +60,8 @@ impl SegmentationRound {
         }
     }
 
-    /// True if nothing is left to be sorted for `wanted` once this round is over. While a file is imported again, its
-    /// first import is forgotten: then `wanted` knows of an older one only.
+    /// True if completing this round also satisfies `required`. Re-importing a file resets its import row, so
+    /// `required` may refer to an older import.
     pub fn covers(&self, wanted: &Self) -> bool {
         let is_same = self.rules == wanted.rules && self.day == wanted.day;
         is_same && self.imported_at >= wanted.imported_at
@@ -73,23 +73,23 @@ impl SegmentationRound {
 pub struct SegmentationRow {
     pub tenant: TenantId,
     pub round: SegmentationRound,
-    /// Log index of the entry with which it began.
+    /// The log index at which the round began.
     pub index: u64,
-    /// The last customer who was looked at; `None` before the first.
+    /// The last customer scanned; `None` before the first.
     pub after: Option<CustomerId>,
     pub looked: u64,
-    /// Customers whose standing was another one.
+    /// Customers whose derived profile changed.
     pub changed: u64,
-    /// From which values on customers are among the best of their segments.
+    /// The thresholds of the percentile segments.
     pub thresholds: Thresholds,
     pub began_at: TimeMs,
-    /// When the last portion was committed.
+    /// When the last batch was committed.
     pub updated_at: TimeMs,
-    /// When the last customer was looked at.
+    /// When the scan completed.
     pub ended_at: Option<TimeMs>,
 }
 
-/// The standing of a customer as it was worked out.
+/// A customer's recomputed derived profile.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Sorted")]
 pub struct SegmentedCustomer {
@@ -97,49 +97,48 @@ pub struct SegmentedCustomer {
     pub standing: DerivedProfile,
 }
 
-/// The customers who come next in a round.
+/// The results for a range of customers in a round.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Portion")]
 pub struct SegmentationBatch {
-    /// The customer behind whom it begins; `None` for the first portion.
+    /// The cursor that it starts after; `None` for the first batch.
     pub after: Option<CustomerId>,
-    /// The last customer of the portion.
+    /// The last customer in the batch.
     pub until: Option<CustomerId>,
-    /// The log index up to which everything was seen.
+    /// The log index that the node had applied when it read these customers.
     pub seen: u64,
     pub looked: u64,
-    /// Those whose standing has changed or is not counted yet, at most [`limits::SORTED_AT_ONCE`].
+    /// Customers whose derived profile has changed or is not counted yet, at most [`limits::SORTED_AT_ONCE`].
     pub changes: Vec<SegmentedCustomer>,
-    /// Nobody comes behind it.
+    /// It completes the round.
     pub is_last: bool,
-    /// The log index of the entry with which the round began. Only the node that works the portion out needs it.
+    /// The log index at which the round began. Only the node that computes the batch needs it.
     #[serde(skip)]
     since: u64,
 }
 
-/// The part of a customer's row that says whether the rest has to be read.
+/// A partial decode of a customer row, enough to decide whether to decode the rest.
 #[derive(Deserialize)]
 struct LastTouched {
     #[serde(default)]
     touched: u64,
 }
 
-/// A step of sorting all customers. Decisions of the leader.
+/// A re-segmentation step, proposed by the leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "SortStep")]
 pub enum SegmentationStep {
-    /// A round begins with the first customer.
+    /// Starts a round at the first customer.
     Begin {
         round: SegmentationRound,
-        /// From which values on customers are among the best of their segments.
+        /// The thresholds of the percentile segments.
         thresholds: Thresholds,
     },
     Portion(SegmentationBatch),
 }
 
 impl SegmentationBatch {
-    /// Nothing yet, behind the customers that a round has passed. `applied` is the log index up to which the rows
-    /// were written before the row of the round was read.
+    /// An empty batch at a round's cursor. `applied` is the applied index, which must be read before `row`.
     pub fn resume_from(row: &SegmentationRow, applied: u64) -> Self {
         Self {
             after: row.after.clone(),
@@ -152,7 +151,7 @@ impl SegmentationBatch {
         }
     }
 
-    /// Nothing yet, behind this portion.
+    /// The empty batch that follows this one.
     #[must_use]
     pub fn next(&self, applied: u64) -> Self {
         Self {
@@ -166,9 +165,9 @@ impl SegmentationBatch {
         }
     }
 
-    /// Looks at the customers who come next, at most so many. True if the portion is complete: it takes no more
-    /// changes, or nobody is left. `apply` has sorted those by the same rules to whom something has happened since the
-    /// round began, such as thousands from a file: they are passed over.
+    /// Scans up to `max` more customers. Returns true if the batch is full or no customers remain. Customers changed
+    /// since the round began, for example by an import, are skipped: `apply` has already segmented them with the same
+    /// rules.
     pub fn advance(
         &mut self,
         rows: &(impl RowsRead + ?Sized),
@@ -203,7 +202,7 @@ impl SegmentationBatch {
     }
 }
 
-/// A look at the values of all customers before they are sorted: it finds who is among the best.
+/// A scan of all customers' values that precedes a round, to compute the percentile thresholds.
 #[derive(Clone, Debug, Default)]
 pub struct ThresholdScan {
     after: Option<CustomerId>,
@@ -211,7 +210,7 @@ pub struct ThresholdScan {
 }
 
 impl ThresholdScan {
-    /// Looks at the customers who come next, at most so many. True if nobody is left.
+    /// Scans up to `max` more customers. Returns true if none remain.
     pub fn advance(
         &mut self,
         rows: &(impl RowsRead + ?Sized),
@@ -230,13 +229,13 @@ impl ThresholdScan {
         is_end
     }
 
-    /// From which values on customers are among the best. Bounds that still do well stay as they were `before`.
+    /// The resulting thresholds. Those in `before` that are still close enough are kept.
     pub fn thresholds(&self, rules: &SegmentationRules<'_>, before: &Thresholds) -> Thresholds {
         rules.thresholds(&self.spreads, before)
     }
 }
 
-/// Customers by id, each with the row.
+/// A page of customer ids with their encoded rows.
 fn customers_behind(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
@@ -257,19 +256,19 @@ pub fn segmentation_key(tenant: &TenantId) -> Vec<u8> {
     tagged_key(tenant, SORTING, "")
 }
 
-/// The last look at all customers; `None` if there was none yet.
+/// The progress of the latest round; `None` before the first.
 pub fn read_segmentation(rows: &(impl RowsRead + ?Sized), tenant: &TenantId) -> Option<SegmentationRow> {
     decode_row(&rows.get(Table::Standing, &segmentation_key(tenant))?)
 }
 
-/// The log index up to which the rows are written. Later entries that are applied have changed no customer.
+/// The log index up to which rows have been written. Any entries applied since have changed no customer.
 pub fn applied_index(rows: &(impl RowsRead + ?Sized)) -> u64 {
     let meta = rows.get(Table::Meta, META_KEY);
     let meta = meta.and_then(|row| decode_row::<MetaRow>(&row));
     meta.map_or(0, |meta| meta.index)
 }
 
-/// Beginning of the index rows of a segment.
+/// Prefix of a segment's index rows.
 fn segment_members(tenant: &TenantId, segment: &str) -> Vec<u8> {
     terminated(&[tenant.as_str(), segment])
 }
@@ -278,7 +277,7 @@ pub fn segment_key(tenant: &TenantId, segment: &str, id: &CustomerId) -> Vec<u8>
     append(segment_members(tenant, segment), id.as_str())
 }
 
-/// Customers of a segment by id, at most `most`, behind the one with the id `after`.
+/// Up to `max` customers of a segment in id order, starting after the id `after`.
 pub fn customers_in(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,

@@ -1,7 +1,7 @@
-//! Finds from which value on customers are among the best, such as the best fifth.
+//! Computes the threshold of a percentile segment, such as the top fifth.
 //!
-//! Nothing is kept for each customer: values that are nearly alike are counted together. A class has 64 parts of
-//! each doubling, so the bound is right to less than two percent of the value.
+//! Values are counted in a log-linear histogram, so nothing is stored per customer. With 64 buckets per power of two,
+//! the threshold's relative error is below two percent.
 
 use std::collections::BTreeMap;
 
@@ -9,43 +9,42 @@ use serde::{Deserialize, Serialize};
 
 use crate::crm::formula::Number;
 
-/// Bits of a value that tell its class from the others of the same size.
+/// The significant bits of a value that select its bucket.
 const BITS: u32 = 7;
-/// The bound stays as it was while it takes in a share of customers that differs by no more than this part of the
-/// wanted one.
+/// Hysteresis: a threshold is kept while the fraction that it selects is within 1/N of the target fraction.
 const STABLE: u64 = 10;
 
-/// From which value on customers belong to a segment that takes only the best.
+/// The threshold of a percentile segment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Threshold {
-    /// The formula of the value, as text.
+    /// The source text of the ranked value's formula.
     pub formula: String,
-    /// The least value of those who belong to it.
+    /// The lowest value in the segment.
     pub least: Number,
 }
 
-/// Such bounds by the names of their segments.
+/// Thresholds by segment name.
 pub type Thresholds = BTreeMap<String, Threshold>;
 
-/// Values that are nearly alike.
+/// A histogram bucket.
 #[derive(Clone, Copy, Debug)]
 struct Class {
     customers: u64,
     least: Number,
 }
 
-/// The values of the customers who come into question for one segment.
+/// The values of the candidates for one segment.
 #[derive(Clone, Debug, Default)]
 struct Spread {
     customers: u64,
     classes: BTreeMap<i64, Class>,
 }
 
-/// The values of customers for several segments, by their names.
+/// A histogram per segment name.
 #[derive(Clone, Debug, Default)]
 pub struct ValueDistributions(BTreeMap<String, Spread>);
 
-/// The class of a value. Greater values have greater classes.
+/// A value's bucket index, which is monotonic in the value.
 fn class_of(value: Number) -> i64 {
     let size = value.0.unsigned_abs();
     let shift = (u64::BITS - size.leading_zeros()).saturating_sub(BITS);
@@ -64,13 +63,13 @@ impl Spread {
         class.least = class.least.min(value);
     }
 
-    /// How far so many customers are from the wanted share, in hundredths of a customer.
+    /// The distance of a customer count from the target share, in hundredths of a customer.
     fn distance(&self, customers: u64, percent: u64) -> u128 {
         let wanted = u128::from(self.customers) * u128::from(percent);
         (u128::from(customers) * 100).abs_diff(wanted)
     }
 
-    /// The value from which on about so many in a hundred are. Those with equal values stay together.
+    /// The threshold that selects about `percent` % of the candidates. Equal values are never split.
     fn least(&self, percent: u64, before: Option<Number>) -> Option<Number> {
         if let Some(before) = before {
             let first = class_of(before);
@@ -93,7 +92,7 @@ impl Spread {
 }
 
 impl ValueDistributions {
-    /// Notes the value of a customer who comes into question for a segment; `None` if the customer has none.
+    /// Records a candidate's value for a segment; `None` if the candidate has no value.
     pub fn add(&mut self, segment: &str, value: Option<Number>) {
         if let Some(spread) = self.0.get_mut(segment) {
             return spread.add(value);
@@ -103,8 +102,8 @@ impl ValueDistributions {
         self.0.insert(segment.to_owned(), spread);
     }
 
-    /// The value from which on so many in a hundred of the customers are that come into question for a segment.
-    /// `before` stays if it still does well. `None` if nobody is among the best.
+    /// The threshold that selects `percent` % of a segment's candidates. `before` is kept if it is still close enough.
+    /// `None` if no candidate qualifies.
     pub fn cutoff(&self, segment: &str, percent: u64, before: Option<Number>) -> Option<Number> {
         self.0.get(segment)?.least(percent, before)
     }

@@ -1,4 +1,4 @@
-//! The start of a fax call: the methods of the call's row.
+//! Conversions and accessors for the fax stage of a call row.
 
 use crate::call::CallRow;
 use crate::call::stage::Stage;

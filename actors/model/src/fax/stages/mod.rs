@@ -1,4 +1,4 @@
-//! Fax: the audio and call state of each stage. The engine has their reactions to events.
+//! The audio and call state of the fax stages. Their event handlers are in the engine.
 
 mod entry;
 mod transmission;

@@ -82,7 +82,7 @@ impl BotStatus {
     }
 }
 
-/// The predicate of a sentence about the bot.
+/// A phrase that follows the bot's name, such as "timed out".
 impl fmt::Display for BotStatus {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(self.texts().1)?;
@@ -109,7 +109,7 @@ impl ScriptRun {
         }
     }
 
-    /// Applies a report of `bot`. Returns the validated status, and what follows if the session is over.
+    /// Applies a report from `bot`. Returns the validated status, and the next action if the session has ended.
     pub fn apply_bot_report(
         &mut self,
         site: &Site,

@@ -1,6 +1,6 @@
 //! Direct dial: callers dial an extension at a prompt that otherwise takes one digit or none.
 //!
-//! The call's owner tells options from extensions with [`DirectDial`]; `apply` validates the extension again.
+//! The call's owner distinguishes options from extensions with [`DirectDial`]; `apply` validates the extension again.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ pub struct DirectDial {
 enum DialPrompt {
     /// A menu's options, and those that lead to another menu or flow.
     Menu { options: String, submenus: String },
-    /// A flow's one-digit question.
+    /// A flow's single-digit input step.
     Question,
     /// A flow's `play` or `say` step.
     Playback,
@@ -38,7 +38,8 @@ impl DirectDial {
         self.extensions.contains(digits)
     }
 
-    /// True if the input needs no timeout. An unknown number does, or its remaining digits would select options.
+    /// True if the input is complete without waiting for the timeout. An unknown number must wait, or its remaining
+    /// digits would select options.
     pub(super) fn is_complete(&self, digits: &str) -> bool {
         let mut longer = self.extensions.iter().filter(|number| number.len() > digits.len());
         if longer.any(|number| number.starts_with(digits)) {
@@ -79,7 +80,8 @@ impl DirectDial {
             }
     }
 
-    /// Input with the length of an extension counts as a misdialled one instead.
+    /// True if the digits select a submenu and continue into it. Input that resembles an extension counts as misdialled
+    /// instead.
     fn is_type_ahead(&self, digits: &str) -> bool {
         let DialPrompt::Menu { submenus, .. } = &self.prompt else {
             return false;
@@ -136,7 +138,7 @@ impl ScriptRun {
         Some(DirectDial { extensions: dialable.map(|(number, _)| number.to_string()).collect(), prompt, timeout_ms })
     }
 
-    /// `None` if the answer is no attempt to dial an extension.
+    /// `None` if the answer is not an attempt to dial an extension.
     pub(super) fn handle_direct_dial(
         &mut self,
         answer: &MenuAnswer,

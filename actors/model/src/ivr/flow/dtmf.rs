@@ -1,8 +1,8 @@
-//! Makes answers of the keys that a caller presses in a menu or flow.
+//! Collects a caller's DTMF digits into answers for a menu or flow.
 //!
-//! Each prompt gets one answer. Keys that come before their question are kept for it. The owner of a call
-//! has them in memory alone if they are secret. Other digits are committed as they are typed: if another node
-//! takes the call over, it puts the question again, and the caller goes on with the next digit.
+//! Each prompt gets one answer. Digits that arrive before their prompt are buffered as type-ahead. Secure digits exist
+//! only in the memory of the call's owner. Other digits are committed as they arrive, so after a failover the new owner
+//! replays the prompt and the caller can continue with the next digit.
 
 use std::collections::VecDeque;
 
@@ -12,18 +12,17 @@ use super::{ExpectedInput, MenuAnswer};
 use crate::ivr::speech::DtmfDigit;
 use crate::limits;
 
-/// Ends an answer of several digits before the pause that would end it, and the words of a caller who is
-/// recorded.
+/// Ends multi-digit input before the inter-digit timeout, and ends a recording.
 pub(crate) const COMPLETE: char = '#';
 
-/// No digits are this code.
+/// A code that no input matches.
 const NO_CODE: &str = "";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CollectedInput {
     /// An answer, which is committed.
     Answer(MenuAnswer),
-    /// Secret digits. They are checked, and only the result is committed.
+    /// The digits are verified, and only the result is committed.
     Secret(SecretDigits),
 }
 
@@ -33,31 +32,32 @@ impl From<MenuAnswer> for CollectedInput {
     }
 }
 
-/// The use of several digits.
+/// How multi-digit input is used.
 #[derive(Clone, Copy)]
 enum Use<'c> {
-    /// They become a value.
+    /// Stored in a variable.
     Value,
-    /// They have to be this code.
+    /// Compared with this code.
     Code(&'c str),
-    /// They are checked elsewhere.
+    /// Verified elsewhere.
     Secret,
 }
 
-/// The keys of a caller that are no answer yet.
+/// A caller's DTMF digits that do not form an answer yet.
 #[derive(Debug, Default)]
 pub struct DigitCollector {
-    /// The present prompt has its answer.
+    /// The current prompt has been answered.
     is_done: bool,
     /// The digits of the answer so far.
     digits: String,
-    /// Digits of the same answer that were typed before another node took the call over.
+    /// Digits of the same answer that were entered before a failover.
     kept: String,
-    /// The last digit was the last possible one, and many press # behind it all the same.
+    /// The last digit filled the input. Many callers still press # after it, which is then discarded.
     is_full: bool,
-    /// Keys that came before their question.
+    /// Digits that arrived before their prompt.
     early: VecDeque<DtmfDigit>,
-    /// The answer was secret. Keys behind it may belong to it, so that no later question gets them.
+    /// The answer was secure DTMF. Further digits may be part of it, so they are discarded rather than passed to a
+    /// later prompt.
     hides_more: bool,
 }
 
@@ -68,13 +68,12 @@ impl DigitCollector {
         self.kept.clear();
     }
 
-    /// The caller had typed these digits when another node took the call over, and hears the question
-    /// again.
+    /// Restores the digits entered before a failover. The prompt is then replayed.
     pub fn resume(&mut self, kept: &str) {
         kept.clone_into(&mut self.kept);
     }
 
-    /// True if the caller has begun an answer of several digits.
+    /// True if multi-digit input is in progress.
     pub fn has_partial_input(&self) -> bool {
         !self.digits.is_empty()
     }
@@ -83,9 +82,9 @@ impl DigitCollector {
         self.digits.len()
     }
 
-    /// The digits of the answer so far, which may be secret. A caller who hears the question again goes on,
-    /// or begins again: then the new digits begin with those that were typed before. If all together are just
-    /// as many as the question takes, the caller has gone on.
+    /// The digits so far, which may be secret. After a replayed prompt, the caller either continues or starts over, in
+    /// which case the new digits repeat the restored ones. If both together total exactly `max` digits, the caller is
+    /// assumed to have continued.
     pub fn digits(&self, most: usize) -> String {
         let is_whole = self.kept.len() + self.digits.len() == most;
         if !is_whole && self.digits.starts_with(&self.kept) {
@@ -95,13 +94,13 @@ impl DigitCollector {
         }
     }
 
-    /// The caller has heard the whole prompt: # belongs to its answer from now on.
+    /// Called when the prompt has played to the end. From then on, # counts as input for it.
     pub fn prompt_finished(&mut self) {
         self.is_full = false;
     }
 
-    /// Takes in a key. Returns the answer that it completes. `expects` is `None` while it is not known
-    /// which question comes next.
+    /// Adds a digit, and returns the answer that it completes. `expected_input` is `None` while the next prompt is
+    /// unknown.
     pub fn push_digit(&mut self, key: DtmfDigit, expects: Option<&ExpectedInput>) -> Option<CollectedInput> {
         let is_surplus = std::mem::take(&mut self.is_full) && key.as_char() == COMPLETE;
         if is_surplus || self.hides_more {
@@ -112,7 +111,7 @@ impl DigitCollector {
                 self.keep(key);
                 None
             }
-            // The key ends what the caller hears, and answers the next question.
+            // The digit interrupts playback, and is type-ahead for the next prompt.
             Some(ExpectedInput::Nothing) => {
                 self.keep(key);
                 Some(self.done(MenuAnswer::Silence))
@@ -131,7 +130,7 @@ impl DigitCollector {
         }
     }
 
-    /// The answer that keys make which came before this question.
+    /// Applies the buffered type-ahead to a new prompt, and returns the answer if it completes one.
     pub fn drain_type_ahead(&mut self, expects: &ExpectedInput) -> Option<CollectedInput> {
         if *expects == ExpectedInput::Nothing {
             let skips = !self.early.is_empty();
@@ -152,8 +151,7 @@ impl DigitCollector {
         None
     }
 
-    /// Nothing was pressed for as long as the caller may take. Returns `None` if the present prompt has
-    /// its answer.
+    /// Handles the input timeout. Returns `None` if the current prompt has already been answered.
     pub fn on_timeout(&mut self, expects: &ExpectedInput) -> Option<CollectedInput> {
         let (most, used) = match expects {
             ExpectedInput::DirectDial(dial) => {
@@ -163,7 +161,7 @@ impl DigitCollector {
             ExpectedInput::Code(code) => (code.len(), Use::Code(code)),
             ExpectedInput::Secret(asked) => (asked.check.most, Use::Secret),
             ExpectedInput::Pin(_) => (limits::ANSWER_DIGITS, Use::Secret),
-            // Digits were typed for another question, which may have been for a code.
+            // Any digits were entered for another prompt, and may be secret.
             ExpectedInput::Nothing
             | ExpectedInput::Key
             | ExpectedInput::Only(_)
@@ -224,11 +222,11 @@ impl DigitCollector {
             self.digits.push(key);
         }
         if self.kept.len() + self.digits.len() > most {
-            // These are too many for one answer: the caller has begun again.
+            // Too many digits for one answer, so the caller has started over.
             self.kept.clear();
         }
-        // As long as the new digits are the same as before, only a further one or a pause tells whether the
-        // caller has begun again.
+        // While the new digits match the restored ones, only another digit or a timeout shows whether the caller has
+        // started over.
         let (kept, digits) = (&self.kept, &self.digits);
         let is_same = kept.starts_with(digits.as_str()) || digits.starts_with(kept.as_str());
         let is_open = !kept.is_empty() && is_same;
@@ -236,7 +234,7 @@ impl DigitCollector {
         self.is_full.then(|| self.complete(most, used))
     }
 
-    /// The answer of the digits so far.
+    /// Turns the digits so far into the answer.
     fn complete(&mut self, most: usize, used: Use<'_>) -> CollectedInput {
         let digits = self.digits(most);
         self.digits.clear();
@@ -267,7 +265,7 @@ mod tests {
     use crate::ivr::flow::secure_dtmf::SecureDtmfPrompt;
     use crate::site::SecureDtmfCheck;
 
-    /// Presses these keys. Returns the answers that they complete.
+    /// Sends these digits, and returns the answers that they complete.
     fn press(answering: &mut DigitCollector, keys: &str, expects: &ExpectedInput) -> Vec<CollectedInput> {
         let keys = keys.chars().filter_map(DtmfDigit::parse);
         let answers = keys.filter_map(|key| answering.push_digit(key, Some(expects)));
@@ -307,10 +305,10 @@ mod tests {
             ("123", "1", "1231"),
             ("12", "", "12"),
             ("12", "3#", "123"),
-            // The rest of the number begins as the whole does.
+            // The remaining digits repeat the start of the number.
             ("1", "123", "1123"),
             ("12", "12", "1212"),
-            // Another number.
+            // The caller enters a different number.
             ("123", "1245", "1245"),
             ("1231", "4", "4"),
         ] {
@@ -347,7 +345,7 @@ mod tests {
         let mut answering = DigitCollector::default();
         assert!(press(&mut answering, "47", &expects).is_empty());
         assert_eq!(answering.on_timeout(&expects), Some(secret("47")));
-        // The rest comes while they are checked.
+        // The remaining digits arrive during verification.
         assert!(press(&mut answering, "11", &expects).is_empty());
         answering.next_prompt();
         assert_eq!(answering.drain_type_ahead(&ExpectedInput::Digits(2)), None);

@@ -1,7 +1,7 @@
-//! Things that a flow looks up while the caller waits.
+//! Lookups (data dips) that a flow performs while the caller waits.
 //!
-//! The owner of the call asks, and proposes the answer; only that is committed. The row of the call has
-//! the question, so that another node asks again if the owner dies.
+//! The call's owner sends the request and proposes the response; only the response is committed. The request is derived
+//! from the call row, so another node repeats it if the owner fails.
 
 use std::collections::BTreeMap;
 
@@ -12,35 +12,35 @@ use crate::ids::LookUpName;
 use crate::limits;
 use crate::site::{FlowStep, IvrTarget, LookupStep, SecureDtmfCheck, Site};
 
-/// The value that each caller who has proved a number brings along: this number.
+/// The variable that holds the caller's number, if it is authenticated.
 pub const CALLER: &str = "caller";
 
-/// The value that stands for the customer of a call where secret digits are looked up in a talk.
+/// The variable that holds the call's customer in a secure DTMF lookup during a connected call.
 pub const CUSTOMER: &str = "customer";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Question")]
 pub struct LookupRequest {
-    /// Where, by its name in the site.
+    /// The lookup's name in the site.
     pub look_up: LookUpName,
     /// The key, such as an order number.
     pub key: String,
-    /// How long the caller waits for the answer at most, ms.
+    /// The maximum time that the caller waits for the response, ms.
     pub timeout_ms: u64,
 }
 
-/// The names of the values in a text such as `{order}`, and `None` for a bracket that does not close.
+/// The variable names in a template such as `{order}`; `None` for an unclosed brace.
 pub fn placeholders(text: &str) -> impl Iterator<Item = Option<&str>> {
     let opened = text.split('{').skip(1);
     opened.map(|rest| rest.split_once('}').map(|(name, _)| name))
 }
 
-/// The text with these values in it; `None` if one of them is not set, or the text would be too long.
+/// Expands a template; `None` if a variable is unset or the result is too long.
 pub(super) fn expand_bounded(text: &str, values: &BTreeMap<String, String>) -> Option<String> {
     expand(text, values).filter(|full| full.len() <= limits::LOOK_UP_KEY_BYTES)
 }
 
-/// The same without a length limit.
+/// Like [`expand_bounded`], without a length limit.
 pub(super) fn expand(text: &str, values: &BTreeMap<String, String>) -> Option<String> {
     let mut pieces = text.split('{');
     let mut full = pieces.next().unwrap_or_default().to_owned();
@@ -60,7 +60,7 @@ impl ScriptRun {
         }
     }
 
-    /// The question of this step; `None` if a value in its key is missing.
+    /// The request of this step; `None` if a variable in its key is unset.
     pub(super) fn lookup_request(&self, step: &LookupStep) -> Option<LookupRequest> {
         Some(LookupRequest {
             look_up: step.look_up.clone(),
@@ -69,8 +69,7 @@ impl ScriptRun {
         })
     }
 
-    /// Takes in the answer to the question of a step. Returns where it leads, if that is not the next
-    /// step.
+    /// Applies a lookup's result. Returns the target to jump to, or `None` to continue with the next step.
     pub(super) fn apply_lookup_result<'s>(
         &mut self,
         site: &Site,
@@ -93,7 +92,7 @@ impl ScriptRun {
         None
     }
 
-    /// Takes in the values that were found with secret digits.
+    /// Stores the values returned by a secure DTMF lookup.
     pub(super) fn apply_secret_check(
         &mut self,
         site: &Site,
@@ -108,8 +107,8 @@ impl ScriptRun {
         }
     }
 
-    /// Forgets what was found at this place before: values of an earlier key must not be taken for those of
-    /// another one, whatever comes of that.
+    /// Clears a lookup's previous values, so that those of an earlier key are never mistaken for the new key's,
+    /// whatever its result.
     pub(super) fn clear_lookup_values(&mut self, site: &Site, place: &LookUpName) {
         if let Some(spec) = site.look_ups.get(place) {
             self.values.retain(|name, _| !spec.fields.contains(name));

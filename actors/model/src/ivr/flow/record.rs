@@ -1,7 +1,6 @@
-//! The step `record` of a flow: the caller hears a question and a tone, speaks, and may hear that again or
-//! speak anew.
+//! The `record` step of a flow: the caller hears a prompt and a beep, speaks, and may then review or re-record.
 //!
-//! Here is only how far the caller has come. The sound begins and ends with the stage of the call
+//! This module tracks only the phase. Recording starts and stops with the call stage
 //! ([`SpokenAnswer`](crate::call::stage::SpokenAnswer)).
 
 use serde::{Deserialize, Serialize};
@@ -12,38 +11,37 @@ use crate::ids::RecordingId;
 use crate::ivr::speech::DtmfDigit;
 use crate::site::{FlowStep, Prompt, RecordStep, Site};
 
-/// Lets a caller hear what was recorded.
+/// The digit that plays the recording back.
 const HEAR: char = '1';
-/// Lets a caller speak anew.
+/// The digit that starts a new recording.
 const ANEW: char = '2';
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Take")]
 pub enum RecordPhase {
-    /// The caller hears the question.
+    /// The prompt is playing.
     #[default]
     Asked,
-    /// The caller speaks, behind the tone.
+    /// The caller is being recorded, after the beep.
     Speaks,
-    /// The caller has finished, and two nodes are to have the sound.
+    /// The caller has finished, and the audio is being stored on two nodes.
     Saves,
-    /// The caller is asked whether to hear it again.
+    /// The caller is offered to review or re-record.
     Chooses,
-    /// The caller hears it again.
+    /// The recording is being played back.
     Hears,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RecordResult {
     Kept(RecordingId),
-    /// The caller has said nothing.
+    /// No speech was recorded.
     Nothing,
     NoRoom,
 }
 
 impl RecordPhase {
-    /// The prompt that the caller hears, and how long the exchange waits for a key behind it, ms. `None`
-    /// while the caller hears none.
+    /// The current prompt and the DTMF timeout after it, ms; `None` in phases without a prompt.
     pub(super) fn current_prompt(self, step: &RecordStep) -> Option<(&Prompt, u64)> {
         match self {
             Self::Asked => Some((&step.prompt, 0)),
@@ -52,7 +50,7 @@ impl RecordPhase {
         }
     }
 
-    /// The keys that change something. Somebody may press others while speaking, as often as they like.
+    /// The digits that have an effect. Any others are ignored while recording.
     pub(super) fn expected_input(self) -> ExpectedInput {
         match self {
             Self::Asked => ExpectedInput::Nothing,

@@ -1,7 +1,7 @@
-//! Secret digits on their way from a caller's phone to the place that knows whether they are right.
+//! Secure DTMF: sensitive digits in transit from the caller to the system that verifies them.
 //!
-//! Invariant: they are never committed, stored, kept for a later question or logged. So their type has no
-//! encoding, and shows nothing. Only the result gets into the log.
+//! Invariant: they are never committed, stored, buffered for a later prompt or logged. Their type therefore has no
+//! serialisation, and its `Debug` output is redacted. Only the verdict enters the log.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,14 +11,14 @@ use super::lookup::expand_bounded;
 use crate::ids::LookUpName;
 use crate::site::SecureDtmfCheck;
 
-/// Stands for the digits in the key of a look-up.
+/// The placeholder for the digits in a lookup key.
 pub const DIGITS: &str = "digits";
 
 #[derive(Clone, PartialEq, Eq)]
 pub struct SecretDigits(String);
 
 impl SecretDigits {
-    /// The digits, for that place alone.
+    /// The plaintext digits, for verification only.
     pub fn reveal(&self) -> &str {
         &self.0
     }
@@ -36,37 +36,37 @@ impl fmt::Debug for SecretDigits {
     }
 }
 
-/// A question that a caller answers with secret digits now.
+/// An active secure DTMF prompt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SecureDtmfPrompt {
-    /// Which ones are right.
+    /// The validation rules.
     pub check: SecureDtmfCheck,
-    /// Values for the key of the look-up, such as the number of the caller's account.
+    /// Variables for the lookup key, such as the caller's account number.
     pub values: BTreeMap<String, String>,
-    /// Whether the values that are found with the digits are of use to somebody.
+    /// Whether the values that the lookup returns are needed.
     pub wants_values: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SecretCheckRequest {
-    /// The place, by its name in the site.
+    /// The lookup's name in the site.
     pub look_up: LookUpName,
-    /// The key with the digits in it.
+    /// The lookup key, which contains the digits.
     pub key: SecretDigits,
     pub timeout_ms: u64,
 }
 
-/// The first judgement about typed digits.
+/// The result of validating the digits locally.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SecretVerdict {
-    /// Whether they are right.
+    /// The final verdict.
     Known(MenuAnswer),
-    /// Only another system can tell.
+    /// An external system must verify them.
     Asks(SecretCheckRequest),
 }
 
 impl SecureDtmfPrompt {
-    /// Judges digits as far as they themselves tell whether they are right.
+    /// Checks the length and check digit, and builds the lookup request if one is configured.
     pub fn validate(&self, digits: &SecretDigits) -> SecretVerdict {
         let (check, typed) = (&self.check, digits.reveal());
         let has_length = (check.least..=check.most).contains(&typed.len());
@@ -82,12 +82,12 @@ impl SecureDtmfPrompt {
                 key: key.into(),
                 timeout_ms: place.timeout_ms,
             }),
-            // Such as the number of a caller who hides it.
+            // A variable in the key is unset, such as the number of an anonymous caller.
             None => SecretVerdict::Known(MenuAnswer::Unchecked),
         }
     }
 
-    /// The answer of that system as it is committed: without values that nobody uses.
+    /// Reduces a lookup response to what is committed, dropping values that are not needed.
     pub fn filter_response(&self, answer: MenuAnswer) -> MenuAnswer {
         match answer {
             MenuAnswer::Found(_) if !self.wants_values => MenuAnswer::Code { is_right: true },
@@ -98,7 +98,7 @@ impl SecureDtmfPrompt {
     }
 }
 
-/// True if the last digit is the one that follows from the others (ISO/IEC 7812-1, annex B).
+/// The Luhn check (ISO/IEC 7812-1, annex B).
 fn ends_rightly(digits: &str) -> bool {
     let backwards = digits.chars().rev().filter_map(|one| one.to_digit(10));
     let parts = backwards.enumerate().map(|(place, digit)| {

@@ -9,7 +9,7 @@ use crate::ivr::speech::{Announcement, CallFailure};
 use crate::site::{CollectSpec, DigitRule, FlowStep, IvrTarget, MailboxOwner, Script, Site, Target, VariableTarget};
 
 impl ScriptRun {
-    /// Returns what follows, unless the caller stays in the IVR.
+    /// Returns the resulting action, or `None` if the caller stays in the IVR.
     pub(super) fn go_to_variable_target(&mut self, site: &Site, step: &VariableTarget) -> Option<IvrAction> {
         if let Some(way) = self.resolve_target(site, step).or_else(|| step.otherwise.clone()) {
             return self.leaves(&way, By::Rule);
@@ -33,7 +33,7 @@ impl ScriptRun {
 
     fn resolve_target(&self, site: &Site, step: &VariableTarget) -> Option<IvrTarget> {
         let client = self.client.as_ref();
-        // A call without a client becomes that of its first queue.
+        // A call without a client takes the client of its first queue.
         let may_enter =
             |queue: &QueueName| client.zip(site.client_of_queue(queue)).is_none_or(|(own, other)| own == other);
         let text = expand_bounded(&step.template, &self.values)?;
@@ -52,7 +52,7 @@ impl ScriptRun {
         }
     }
 
-    /// The flow's last question that sets one of the target's variables, with its index.
+    /// The flow's last input step that sets one of the target's variables, with its index.
     fn question_for<'s>(&self, site: &'s Site, target: &VariableTarget) -> Option<(usize, &'s CollectSpec)> {
         let is_used = |name: &str| placeholders(&target.template).any(|used| used == Some(name));
         self.flow_steps(site).iter().enumerate().rev().find_map(|(index, step)| {

@@ -1,4 +1,4 @@
-//! A voice bot session: the methods of the call's row.
+//! [`CallRow`] methods for voice bot sessions.
 
 use crate::call::CallRow;
 use crate::collections::push_bounded;

@@ -14,7 +14,7 @@ use crate::site::{Script, Site};
 use crate::time::TimeMs;
 use crate::voicemail::mailbox::MailboxAudio;
 
-/// The `sound` of a step without a prompt from the site.
+/// Placeholder audio for a step without a site prompt.
 const NO_AUDIO: BlobId = BlobId([0; 32]);
 
 impl StageView for Ivr {
@@ -23,7 +23,7 @@ impl StageView for Ivr {
     }
 
     fn audio(&self, call: &CallRow, leg: &LegRow, observed: &CallObserved) -> Audio {
-        // The first key ends the prompt.
+        // The first digit interrupts the prompt.
         let prompt = self.run.prompt;
         let is_answered = observed.answering == Some(prompt);
         if !call.is_caller_leg(leg) || is_answered || self.asks.is_some() {
@@ -51,7 +51,7 @@ impl StageView for Ivr {
 }
 
 impl Ivr {
-    /// The stay of a caller at the step that the run has reached; `None` if the caller does not stay.
+    /// The stage for the step that the run has reached; `None` if the caller leaves the IVR.
     pub fn from_run(run: &ScriptRun, next: &IvrAction, spoken: Option<SpokenAnswer>, site: &Site) -> Option<Self> {
         let (prompt, wait_ms, asks) = match next {
             IvrAction::Hears => match run.current_prompt(site) {
@@ -75,7 +75,7 @@ impl Ivr {
         })
     }
 
-    /// True while the site still has at this place what the caller hears, or what is looked up.
+    /// True while the site still has the same prompt or lookup at this step.
     pub fn is_present(&self, site: &Site) -> bool {
         if self.asks.is_some() {
             return self.run.pending_lookup(site) == self.asks;
@@ -100,15 +100,15 @@ impl CallRow {
         }
     }
 
-    /// True where the keys of the caller are answers, which may be secret: in a menu, flow or mailbox, at the door
-    /// of a conference room, and while a party of a talk types secret digits.
+    /// True where the caller's DTMF is input, and so may be secret: in a menu, flow or mailbox, at a conference PIN
+    /// prompt, and during secure DTMF entry.
     pub fn is_collecting_digits(&self) -> bool {
         let is_asked = matches!(self.stage, Stage::Ivr(_) | Stage::ConferencePin(_) | Stage::SecureDtmf(_));
         is_asked || self.mailbox().is_some()
     }
 
-    /// How many queues the caller has left by rule since the last choice in a menu or flow. With a
-    /// choice each time, callers may come back as often as they like.
+    /// Number of queue overflows since the caller's last input in a menu or flow. Input resets the count, so callers
+    /// may re-enter a queue any number of times by choice.
     pub fn consecutive_overflows(&self) -> usize {
         let chosen = self.menus.iter().rev().find(|visit| visit.has_input());
         let since = chosen.and_then(|visit| visit.to).unwrap_or_default();
@@ -116,8 +116,8 @@ impl CallRow {
         since_redirect.filter(|exit| exit.at >= since).count()
     }
 
-    /// The caller hears a prompt of a menu, flow or mailbox, or has left (`None`). True if the caller has
-    /// just come there.
+    /// Records that the caller is in a menu, flow or mailbox, or has left it (`None`). Returns true if this starts a
+    /// new session.
     pub fn track_menu_visit(&mut self, script: Option<&Script>, now: TimeMs) -> bool {
         let last = self.menus.last_mut().filter(|last| last.to.is_none());
         if let Some(last) = last {

@@ -1,4 +1,4 @@
-//! IVR: the audio and call state of each stage. The engine has their reactions to events.
+//! IVR stages: their audio and call state. Their event handlers are in the engine.
 
 mod bot;
 mod menu;

@@ -18,7 +18,7 @@ impl StageView for SecureDtmf {
         let music = || call.hold_music.map_or(Audio::Silence, Audio::Music);
         match self.outcome {
             _ if leg.held || !is_party => Audio::Silence,
-            // The first digit ends the question.
+            // The first digit interrupts the prompt.
             None if leg.id == self.types && observed.answering == Some(prompt) => Audio::Silence,
             None if leg.id == self.types => Audio::MenuPrompt(self.sound, prompt),
             None => music(),
@@ -43,7 +43,7 @@ impl SecureDtmf {
         leg == self.far || call.is_first(leg)
     }
 
-    /// How long the exchange waits for a key behind the question, ms. `None` once there is a result.
+    /// Digit timeout after the prompt, ms. `None` once there is an outcome.
     pub(crate) fn digit_timeout_ms(&self) -> Option<u64> {
         self.outcome.is_none().then_some(self.wait_ms)
     }
@@ -57,7 +57,7 @@ impl CallRow {
         }
     }
 
-    /// The two whose talk goes on as soon as one of them has typed secret digits.
+    /// The two legs whose conversation resumes after secure DTMF entry.
     pub fn secure_dtmf_legs(&self) -> impl Iterator<Item = &LegRow> {
         let far = self.confiding().map(|confiding| confiding.far);
         let first = self.caller().filter(|_| far.is_some());
@@ -76,7 +76,7 @@ impl CallRow {
         is_typed.then_some(confiding.secret.as_str())
     }
 
-    /// The leg whose keys answer the present prompt: that of the caller, or of a party that types secret digits.
+    /// The leg whose DTMF answers the current prompt: the caller, or the party entering secure digits.
     pub fn prompted_leg(&self) -> Option<LegId> {
         let types = self.confiding().map(|confiding| confiding.types);
         types.or_else(|| self.caller().map(|first| first.id))

@@ -1,4 +1,4 @@
-//! An answer recorded in an IVR: the methods of the call's row.
+//! [`CallRow`] methods for answers recorded in an IVR.
 
 use crate::call::CallRow;
 use crate::call::stage::{Ivr, SpokenAnswer, VoiceCapture};
@@ -18,7 +18,7 @@ impl SpokenAnswer {
         self.into == step.into && self.owner == step.owner
     }
 
-    /// The row of the recording. What is said about a talk belongs to the queue of that talk.
+    /// Builds the recording row. A post-call survey answer belongs to the surveyed call's queue.
     pub fn row(&self, call: &CallRow, ended_at: Option<TimeMs>) -> RecordingRow {
         let queue = match &self.owner {
             Some(RecordingOwner::Queue(queue)) => Some(queue),
@@ -39,7 +39,7 @@ impl SpokenAnswer {
 }
 
 impl Ivr {
-    /// The words that the caller speaks now, or has spoken while two nodes do not have them yet.
+    /// The answer being recorded, or one that is not yet replicated to two nodes.
     pub(crate) fn voice_capture(&self) -> Option<&VoiceCapture> {
         let speaks = matches!(self.run.take, RecordPhase::Speaks | RecordPhase::Saves);
         let spoken = self.spoken.as_ref().filter(|_| speaks);
@@ -48,7 +48,7 @@ impl Ivr {
 }
 
 impl CallRow {
-    /// The silence that ends what the caller speaks into a mailbox or flow, ms.
+    /// Silence timeout for a voicemail message or a recorded IVR answer, ms.
     pub(crate) fn silence_timeout_ms(&self) -> u64 {
         let spoken = self.ivr().and_then(|guided| guided.spoken.as_ref());
         spoken.map_or(limits::MESSAGE_SILENCE_MS, |spoken| spoken.silence_ms)

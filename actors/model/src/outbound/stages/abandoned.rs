@@ -12,7 +12,7 @@ use crate::time::TimeMs;
 const OPT_OUT_DIGIT: char = '9';
 
 impl Audio {
-    /// True if the call must be told when this starts to play.
+    /// True if the start of this audio must be reported to the engine.
     pub fn may_be_abandon_message(&self) -> bool {
         matches!(self, Self::MenuPrompt(_, 0) | Self::Say(_, Announcement::NoAgent))
     }

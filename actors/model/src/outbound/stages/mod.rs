@@ -1,4 +1,4 @@
-//! Outbound campaigns: the audio and call state of each stage. The engine has their reactions to events.
+//! Outbound campaign stages: their audio and call state. Their event handlers are in the engine.
 
 mod abandoned;
 mod amd;

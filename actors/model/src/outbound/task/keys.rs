@@ -1,5 +1,5 @@
-//! Keys of tasks and opt-outs, and of the rows by which tasks are found. Index rows have a sign behind the tenant
-//! that says what they are for, and end with the id of the task.
+//! Storage keys of tasks, opt-outs and the task index. An index key has a tag byte after the tenant that identifies the
+//! index, and ends with the task id.
 
 use super::{Task, TaskState};
 use crate::ids::{AgentId, CampaignName, CaseId, ClientName, CustomerId, ListId, TaskId, TenantId};
@@ -12,7 +12,7 @@ fn then(key: Vec<u8>, number: u64) -> Vec<u8> {
     append(key, number.to_be_bytes())
 }
 
-/// Beginning of the keys of a tenant's tasks.
+/// Key prefix of a tenant's tasks.
 pub fn tasks(tenant: &TenantId) -> Vec<u8> {
     terminated(&[tenant.as_str()])
 }
@@ -21,7 +21,7 @@ pub fn task(tenant: &TenantId, id: TaskId) -> Vec<u8> {
     then(tasks(tenant), id.0)
 }
 
-/// Beginning of the keys of a tenant's opt-outs.
+/// Key prefix of a tenant's opt-outs.
 pub fn opt_outs(tenant: &TenantId) -> Vec<u8> {
     terminated(&[tenant.as_str()])
 }
@@ -63,17 +63,17 @@ pub fn by_list(tenant: &TenantId, list: ListId) -> Vec<u8> {
     then(index_prefix(tenant, b'm', ""), list.0)
 }
 
-/// The row in that index for a lead's line and id.
+/// The [`by_list`] index key for a lead's line and id.
 pub fn list_member(tenant: &TenantId, list: ListId, (line, id): (u64, TaskId)) -> Vec<u8> {
     then(then(by_list(tenant, list), line), id.0)
 }
 
-/// The line and id in such a row.
+/// The line and id in a [`list_member`] key.
 pub fn position_of(key: &[u8]) -> Option<(u64, TaskId)> {
     Some((time_of(key)?.0, id_of(key)?))
 }
 
-/// Prefix of the index of a lane's leads, by due time.
+/// Prefix of the index of a partition's leads, by due time.
 pub fn lane(tenant: &TenantId, list: ListId, zone: u32, is_priority: bool) -> Vec<u8> {
     let of_list = then(index_prefix(tenant, b'q', ""), list.0);
     then(of_list, (u64::from(zone) << 1) | u64::from(is_priority))
@@ -84,62 +84,62 @@ pub fn by_external_id(tenant: &TenantId, campaign: &CampaignName, hash: u64) -> 
     then(index_prefix(tenant, b'i', campaign.as_str()), hash)
 }
 
-/// Prefix of the index of a campaign's waiting tasks that are on no list, by the time at which anybody may take them.
+/// Prefix of the index of a campaign's waiting tasks that are on no list, ordered by when any agent may take them.
 pub fn waiting(tenant: &TenantId, campaign: &CampaignName) -> Vec<u8> {
     index_prefix(tenant, b'w', campaign.as_str())
 }
 
-/// Beginning of the index rows of the tasks that an agent has promised and that wait, in the order of their times.
+/// Prefix of the index of waiting tasks reserved for an agent, by due time.
 pub fn promised(tenant: &TenantId, agent: &AgentId) -> Vec<u8> {
     index_prefix(tenant, b'a', agent.as_str())
 }
 
-/// Beginning of the index rows of all tasks of a campaign, newest first.
+/// Prefix of the index of a campaign's tasks, newest first.
 pub fn by_campaign(tenant: &TenantId, campaign: &CampaignName) -> Vec<u8> {
     index_prefix(tenant, b'l', campaign.as_str())
 }
 
-/// Beginning of the index rows of all tasks with a number, newest first.
+/// Prefix of the index of a number's tasks, newest first.
 pub fn by_number(tenant: &TenantId, number: E164) -> Vec<u8> {
     index_prefix(tenant, b'n', &number.to_string())
 }
 
-/// Beginning of the index rows of all tasks of a customer, newest first.
+/// Prefix of the index of a customer's tasks, newest first.
 pub fn by_customer(tenant: &TenantId, customer: &CustomerId) -> Vec<u8> {
     index_prefix(tenant, b'c', customer.as_str())
 }
 
-/// Beginning of the index rows of all tasks of a case, newest first.
+/// Prefix of the index of a case's tasks, newest first.
 pub fn by_case(tenant: &TenantId, case: CaseId) -> Vec<u8> {
     index_prefix(tenant, b'k', &case.to_string())
 }
 
-/// Beginning of the index rows of the tasks that have ended, in the order of their ends.
+/// Prefix of the index of finished tasks, by end time.
 pub fn ended(tenant: &TenantId) -> Vec<u8> {
     tagged_key(tenant, b'e', "")
 }
 
-/// Beginning of the rows that say when a rule has put a customer on the lists of campaigns.
+/// Prefix of a customer's [`last_listed`] rows.
 pub fn listings_by_customer(tenant: &TenantId, customer: &CustomerId) -> Vec<u8> {
     index_prefix(tenant, b'r', customer.as_str())
 }
 
-/// The row that says when a rule has put a customer on the list of a campaign last: eight bytes, ms since 1970.
+/// Key of the time at which a rule last added a customer to a campaign. The value is eight bytes, ms since 1970.
 pub fn last_listed(tenant: &TenantId, customer: &CustomerId, campaign: &CampaignName) -> Vec<u8> {
     append(listings_by_customer(tenant, customer), campaign.as_str())
 }
 
-/// The index row for a time and a task. Rows behind it are later.
+/// Index key that sorts by time, then by task id.
 pub fn by_time(prefix: Vec<u8>, time: TimeMs, id: TaskId) -> Vec<u8> {
     then(then(prefix, time.0), id.0)
 }
 
-/// The index row of a task where the newest comes first.
+/// Index key that sorts the newest task first.
 pub fn newest_first(prefix: Vec<u8>, id: TaskId) -> Vec<u8> {
     then(then(prefix, !id.0), id.0)
 }
 
-/// The task with which an index row ends.
+/// The task id at the end of an index key.
 pub fn id_of(key: &[u8]) -> Option<TaskId> {
     trailing_u64(key).map(TaskId)
 }

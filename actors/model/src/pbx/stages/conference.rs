@@ -11,8 +11,7 @@ use crate::ids::LegId;
 use crate::limits;
 
 impl Cause {
-    /// The party that was asked about a transfer talks with both others now (Q.850: normal,
-    /// unspecified).
+    /// A consultation became a three-way conference (Q.850: normal, unspecified).
     pub const JOINED: Self = Self::new(200, 31);
 }
 
@@ -50,7 +49,7 @@ impl StageView for Conference {
         }
         match others.first() {
             None => call.hold_music.map_or(Audio::Silence, Audio::Music),
-            // Two are connected as in any call, which costs less.
+            // Two parties use a plain bridge, which is cheaper than mixing.
             Some(other) if self.parties.len() == 2 => Audio::Bridge(*other),
             Some(_) => Audio::Mix(others),
         }
@@ -70,7 +69,7 @@ impl StageView for Conference {
 }
 
 impl Conference {
-    /// The parties that this one hears.
+    /// The other parties whose audio this leg receives.
     pub fn others(&self, call: &CallRow, leg: LegId) -> BTreeSet<LegId> {
         let others = self.parties.iter().filter(|one| **one != leg);
         let is_heard = |one: &&LegId| {
@@ -96,25 +95,24 @@ impl CallRow {
         }
     }
 
-    /// True for a talk of more than two, and in a conference room.
+    /// True for a call with more than two parties, or in a conference room.
     pub fn is_multiparty(&self) -> bool {
         let conference = self.conference();
         conference.is_some_and(|one| one.room.is_some() || one.parties.len() > 2)
     }
 
-    /// The name of the conference room in which the parties of this call are.
+    /// The name of this call's conference room, if any.
     pub fn room(&self) -> Option<&str> {
         self.conference()?.room.as_deref()
     }
 
-    /// The parties that have come to the conference room or gone, as far as the others hear a tone for
-    /// it.
+    /// The number of join and leave tones triggered in the room.
     pub fn join_leave_tones(&self) -> u32 {
         self.conference().map_or(0, |one| one.notices)
     }
 
-    /// Lets others join the two who talk. `None` if nobody talks, if no other party has room, and while
-    /// an agent still hears the announcement about the caller.
+    /// Turns a connected call into a conference, so that a party can be added. `None` if the call is not connected, is
+    /// full, is an emergency call, or the agent's whisper announcement is still playing.
     pub fn open_up(&mut self) -> Option<&mut Conference> {
         let are_up = self.connected_legs().all(|leg| leg.answered_at.is_some());
         let is_free = self.whisper_leg().is_none() && self.emergency.is_none();
@@ -129,7 +127,7 @@ impl CallRow {
         self.conference_mut()
     }
 
-    /// A party of the talk goes on at another phone.
+    /// Replaces a party's leg when it moves to another phone.
     pub fn replace_party_leg(&mut self, old: LegId, new: LegId) {
         if self.is_first(old) {
             self.move_leg_first(new);

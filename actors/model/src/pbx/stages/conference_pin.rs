@@ -18,7 +18,7 @@ impl StageView for ConferencePin {
             _ if !call.is_caller_leg(leg) => Audio::Silence,
             _ if self.is_told => Audio::Say(self.language, Announcement::PinWrong(self.wrong)),
             Some(greeting) if !observed.greeted => Audio::Prompt(greeting),
-            // The greeting has asked for the PIN, which can be typed now.
+            // The greeting has already prompted for the PIN.
             Some(_) => Audio::Tone(ConfirmationTone::Done),
             None if self.is_optional => Audio::Say(self.language, Announcement::ModeratorPinAsked),
             None => Audio::Say(self.language, Announcement::PinAsked),
@@ -31,12 +31,12 @@ impl StageView for ConferencePin {
 }
 
 impl Cause {
-    /// Nobody is in the own room to which a party was to be passed on (Q.850: destination out of order).
+    /// The personal room that a call was transferred to is empty (Q.850: destination out of order).
     pub const EMPTY_ROOM: Self = Self::new(480, 27);
 }
 
 impl CallRow {
-    /// The conference room in which the parties of this call are, and how others get in, in words.
+    /// Describes this call's conference room and how to join it.
     pub fn dial_in_instructions(&self) -> Option<String> {
         let room = self.room()?;
         Some(match parse_personal_room(room) {
@@ -49,7 +49,7 @@ impl CallRow {
 }
 
 impl Conference {
-    /// Somebody has come to the room or gone.
+    /// Triggers a join or leave tone.
     pub fn note(&mut self, has_gone: bool) {
         self.notices = self.notices.saturating_add(1);
         self.last_has_gone = has_gone;

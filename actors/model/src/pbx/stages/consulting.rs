@@ -19,7 +19,7 @@ impl StageView for Consulting {
             _ if call.is_caller_leg(leg) => call.hold_audio(),
             Some(other) if other.held => call.hold_audio(),
             Some(other) => Audio::Bridge(other.id),
-            // The number can be dialled now.
+            // Signals that the consultation target can be dialled.
             None if leg.id == self.asks => Audio::Tone(ConfirmationTone::Done),
             None => Audio::Silence,
         }
@@ -41,8 +41,7 @@ impl StageView for Consulting {
 }
 
 impl CallRow {
-    /// The leg of a party that asks another one before it passes the first party of the call on. It
-    /// dials the number, hears the ringing tone, or talks there.
+    /// The transferor's leg during an attended transfer, whether it is dialling, hearing ringback or consulting.
     pub fn consulting_leg(&self) -> Option<LegId> {
         if let Stage::Consulting(consulting) = &self.stage {
             return Some(consulting.asks);
@@ -51,8 +50,7 @@ impl CallRow {
         self.transferor_leg().filter(|_| asks)
     }
 
-    /// The leg of a party that passes another one on and has not hung up, while phones ring for that one. It can
-    /// still take the other one back.
+    /// The transferor's leg while the transfer target rings. Until it hangs up, it can still retrieve the call.
     pub fn transferor_leg(&self) -> Option<LegId> {
         let last = self.transfers.last().filter(|_| self.is_ringing())?;
         let rings = last.progress == TransferProgress::Rings;
@@ -60,7 +58,7 @@ impl CallRow {
         (leg.is_live() && leg.want == DesiredLegState::Answer).then_some(leg.id)
     }
 
-    /// For the party that asks: the leg of the one that has answered it; and the other way round.
+    /// The other leg of an answered consultation.
     pub fn consult_peer(&self, leg: LegId) -> Option<&LegRow> {
         let Stage::Consulting(Consulting { asks, asked, .. }) = &self.stage else {
             return None;
@@ -76,7 +74,7 @@ impl CallRow {
         self.leg(other)
     }
 
-    /// True while the phone of a leg dials the number of the party that is to be asked.
+    /// True while this leg is dialling a consultation target.
     pub fn is_dialling_consult(&self, leg: LegId) -> bool {
         matches!(&self.stage, Stage::Consulting(one) if one.asks == leg && one.asked.is_none())
     }

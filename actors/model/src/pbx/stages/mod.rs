@@ -1,4 +1,4 @@
-//! PBX: the audio and call state of each stage. The engine has their reactions to events.
+//! PBX stages: their audio and call state. Their event handlers are in the engine.
 
 mod conference;
 mod conference_pin;

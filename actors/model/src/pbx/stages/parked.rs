@@ -10,7 +10,7 @@ use crate::ivr::feature_code_result::FeatureCodeReport;
 use crate::time::TimeMs;
 
 impl Stage {
-    /// A party waits at a parking place, until then at most.
+    /// Parks the call in `slot`, with a timeout at `until`.
     pub fn parked(place: String, until: TimeMs) -> Self {
         Self::Parked(Parked { place, until, announcement: None })
     }
@@ -44,7 +44,7 @@ impl CallRow {
         }
     }
 
-    /// True while this leg hears the slot in which it has parked the caller. A phone that holds hears nothing.
+    /// True while the parking slot is announced to this leg, the parker. Nothing plays while the leg is on hold.
     pub fn is_announcing_slot_to(&self, leg: LegId) -> bool {
         matches!(&self.stage, Stage::Parked(parked) if parked.announcement.is_some_and(|one| one.leg == leg))
             && self.leg(leg).is_some_and(|leg| !leg.held)
@@ -58,7 +58,7 @@ impl CallRow {
         }
     }
 
-    /// Forgets the phones that rang in vain, so that the row does not grow without bound.
+    /// Drops legs that ended unanswered, so that the row does not grow without bound.
     pub fn prune_unanswered_legs(&mut self) {
         let mut is_first = true;
         self.legs.retain(|leg| {

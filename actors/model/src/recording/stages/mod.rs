@@ -1,3 +1,3 @@
-//! Call recording: the audio and call state of each stage. The engine has their reactions to events.
+//! Call recording stages: their audio and call state. Their event handlers are in the engine.
 
 pub mod replaying;

@@ -9,7 +9,7 @@ use crate::ivr::speech::DtmfDigit;
 use crate::limits;
 use crate::time::TimeMs;
 
-/// Where a key leads; `None` if it leads nowhere.
+/// The playback position after a seek digit; `None` for any other digit.
 pub fn skipped(key: DtmfDigit, at_ms: u64) -> Option<u64> {
     match key.as_char() {
         '4' => Some(at_ms.saturating_sub(limits::RECORDING_SKIP_MS)),
@@ -19,7 +19,7 @@ pub fn skipped(key: DtmfDigit, at_ms: u64) -> Option<u64> {
 }
 
 impl Stage {
-    /// A recording is played from its beginning.
+    /// Starts playback from the beginning.
     pub fn replaying(recording: RecordingId, now: TimeMs) -> Self {
         Self::Replaying(RecordingPlayback { recording, from_ms: 0, since: now, skips: 0 })
     }
@@ -32,7 +32,7 @@ impl PlaybackAudio for RecordingPlayback {
 }
 
 impl CallRow {
-    /// True if this key skips in the recording that the caller hears.
+    /// True if this digit seeks in the recording being played.
     pub fn is_seek_digit(&self, key: DtmfDigit) -> bool {
         matches!(self.stage, Stage::Replaying(_)) && skipped(key, 0).is_some()
     }

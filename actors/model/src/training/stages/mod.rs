@@ -1,3 +1,3 @@
-//! Training calls: the audio and call state of each stage. The engine has their reactions to events.
+//! Training calls: the audio and call state of each stage. Their event handlers are in the engine.
 
 mod script;

@@ -1,4 +1,4 @@
-//! Recording into a mailbox: the methods of the call's row.
+//! Call row methods shared by the voicemail stages.
 
 use crate::call::CallRow;
 use crate::call::reconcile::{Audio, CallObserved};
@@ -8,17 +8,17 @@ use crate::ivr::flow::ExpectedInput;
 use crate::ivr::speech::DtmfDigit;
 use crate::voicemail::mailbox::{CallerRecording, MailboxAudio, VoicemailKey};
 
-/// Ends what a caller speaks.
+/// The DTMF digit that ends a recording.
 pub const END: char = '#';
 
 impl VoiceCapture {
-    /// The only key that changes something. Somebody may press others while speaking, as often as they like.
+    /// Only the terminator has an effect; other digits are ignored during recording.
     pub fn expected_digits(&self) -> ExpectedInput {
         ExpectedInput::Only(DtmfDigit::parse(END).filter(|_| !self.is_done))
     }
 }
 
-/// The audio that the caller hears in a mailbox. The first key ends it.
+/// The audio played to a caller in voicemail. The first DTMF digit interrupts it.
 pub(crate) fn mailbox_audio(call: &CallRow, observed: &CallObserved, hears: Option<&MailboxAudio>) -> Audio {
     let is_answered = observed.answering == Some(call.prompts);
     match hears.filter(|_| !is_answered) {
@@ -37,19 +37,19 @@ impl CallRow {
         }
     }
 
-    /// The sound that the caller speaks now, into a mailbox or for a flow.
+    /// The caller's recording in progress, for a mailbox or a flow.
     pub fn caller_recording(&self) -> Option<CallerRecording> {
         let speaking = self.record_phase().filter(|speaking| !speaking.is_done);
         speaking.map(|speaking| speaking.spoken)
     }
 
-    /// The sound that the caller has spoken so. The caller waits until two nodes have it.
+    /// The caller's finished recording. The caller waits until it is on two nodes.
     pub fn replicating_recording(&self) -> Option<CallerRecording> {
         let speaking = self.record_phase().filter(|speaking| speaking.is_done);
         speaking.map(|speaking| speaking.spoken)
     }
 
-    /// The message or greeting that this sound becomes.
+    /// The key of the message or greeting for this recording.
     pub fn message_of(&self, spoken: CallerRecording) -> Option<VoicemailKey> {
         let mailbox = self.mailbox()?.clone();
         Some((self.tenant.clone(), mailbox, spoken.recording))
@@ -63,8 +63,7 @@ impl CallRow {
         }
     }
 
-    /// The prompt that the caller hears in a menu, flow or mailbox, or a party that is asked for secret digits: its
-    /// number, and how long the exchange waits for a key behind it, ms.
+    /// The sequence number of the current IVR, voicemail or secure DTMF prompt, and the input timeout after it in ms.
     pub fn prompt(&self) -> Option<(u32, u64)> {
         let wait_ms = match &self.stage {
             Stage::Ivr(guided) => return Some((guided.run.prompt, guided.wait_ms)),

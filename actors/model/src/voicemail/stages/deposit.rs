@@ -22,7 +22,7 @@ impl VoicemailDeposit {
         }
     }
 
-    /// How long the exchange waits for a key behind what the caller hears, ms.
+    /// The DTMF timeout after the current prompt, in ms.
     pub(crate) fn input_timeout_ms(&self) -> u64 {
         match self.step {
             DepositStep::Speaks(_) => limits::MESSAGE_MS_MAX,
@@ -30,12 +30,12 @@ impl VoicemailDeposit {
         }
     }
 
-    /// The keys that change something now.
+    /// The DTMF digits that have an effect in this step.
     pub fn expected_digits(&self) -> ExpectedInput {
         match &self.step {
             DepositStep::Greeted => ExpectedInput::Key,
             DepositStep::Speaks(speaking) => speaking.expected_digits(),
-            // Many press # twice, and should hear all the same what has become of the message.
+            // Callers often press # twice; that must not cut off the confirmation.
             DepositStep::Told => ExpectedInput::Only(None),
         }
     }

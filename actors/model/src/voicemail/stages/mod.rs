@@ -1,4 +1,4 @@
-//! Voicemail: the audio and call state of each stage. The engine has their reactions to events.
+//! Voicemail: the audio and call state of each stage. Their event handlers are in the engine.
 
 pub mod common;
 mod deposit;

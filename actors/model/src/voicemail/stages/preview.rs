@@ -20,7 +20,7 @@ impl StageView for VoicemailPreview {
         }
     }
 
-    /// The callback is offered anew instead.
+    /// The callback is offered again instead.
     fn survives_failover(&self, _call: &CallRow) -> bool {
         false
     }

@@ -29,7 +29,7 @@ impl VoicemailRetrieval {
         }
     }
 
-    /// How long the exchange waits for a key behind what the owner hears, ms.
+    /// The DTMF timeout after the current prompt, in ms.
     pub(crate) fn input_timeout_ms(&self) -> u64 {
         match self.step {
             RetrievalStep::Pin

@@ -82,13 +82,13 @@ impl ForecastArgs {
         let count = count.ok_or_else(|| {
             Failure::usage(format!("the period has {days} days"), format!("use 1 to {HORIZON_DAYS_MAX}"))
         })?;
-        // Here `14d` looks ahead, like `--days 14`.
+        // Here `14d` means the next 14 days, like `--days 14`.
         let is_length = self.period.is_some() && text.trim().ends_with(['d', 'D']);
         Ok(((!is_length).then(|| first.to_string()), Some(count)))
     }
 }
 
-/// How a file of calls per interval is read.
+/// Options for reading a file of calls per interval.
 #[derive(Debug, clap::Args)]
 pub struct FormatArgs {
     /// Read a column, given by heading or number, as start, date or calls. Repeatable

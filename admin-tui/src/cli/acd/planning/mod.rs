@@ -12,7 +12,7 @@ use crate::error::{Exit, Failure};
 use crate::render::{self, Output, Shape};
 use crate::text::sanitise;
 
-/// Parses a share below 100 %: `30%`, `30` or `0.3`.
+/// Parses a fraction below 100%: `30%`, `30` or `0.3`.
 fn share(text: &str) -> Result<f64, String> {
     let number = text.trim_end_matches('%').trim().parse::<f64>().ok();
     let share = number.map(|number| if text.ends_with('%') || number >= 1.0 { number / 100.0 } else { number });
@@ -30,7 +30,7 @@ fn print_list(output: Output, shape: &Shape, items: &[impl Serialize]) -> Result
     crate::cli::print(&render::list(output, shape, &items))
 }
 
-/// In tables, shows shares as percentages.
+/// In table output, formats fractions as percentages.
 fn readable(output: Output, mut item: Value) -> Value {
     let shares = [
         "service_level",

@@ -12,7 +12,7 @@ use super::{print_list, print_notes, readable, share};
 use crate::error::{Exit, Failure};
 use crate::render::{self, Output, shape};
 
-/// The traffic, and the service to give.
+/// The offered traffic and the service targets.
 #[derive(Debug, clap::Args)]
 #[command(
     allow_negative_numbers = true,
@@ -35,7 +35,7 @@ pub struct StaffingArgs {
     /// Average handling time, such as 180s or 3:00; for trunks, the whole call including IVR and queue
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     aht: Option<f64>,
-    /// Service level: the percentage of calls to answer within so many seconds
+    /// Service level: the percentage of calls to answer within this many seconds
     #[arg(long, value_name = "PERCENT/SECONDS", default_value = "80/20", value_parser = target)]
     target: (f64, f64),
     /// Mean time until a waiting caller abandons; selects Erlang A instead of Erlang C
@@ -60,7 +60,7 @@ pub struct StaffingArgs {
     format: FormatArgs,
 }
 
-/// Prints the result for one interval, or for each of a file.
+/// Prints the result for one interval, or for each interval in a file.
 pub fn run(output: Output, args: &StaffingArgs) -> Result<Exit, Failure> {
     let is_trunk = args.blocking.is_some() || args.channels.is_some();
     let solve = |erlangs: f64| {
@@ -154,7 +154,7 @@ fn positive_share(text: &str) -> Result<f64, String> {
     share(text).ok().filter(|share| *share > 0.0).ok_or_else(|| "use a percentage above 0% and below 100%".to_owned())
 }
 
-/// The seconds in `180`, `3:00`, `2.5m` or `2m30s`.
+/// Parses `180`, `3:00`, `2.5m` or `2m30s` as seconds.
 fn seconds(text: &str) -> Option<f64> {
     let clock = || {
         let (minutes, seconds) = text.split_once(':')?;

@@ -1,11 +1,11 @@
-//! The check that recordings and messages can still be heard.
+//! Checks for recordings and voicemail with missing audio.
 
 use strowger_api::Cluster;
 
 use super::{Check, Outcome, check};
 
-/// Finds sound that no machine has any more. Somebody waits for an answer to a message; a recording of a call is only
-/// missed.
+/// Finds audio that no node has any more. Lost voicemail is more severe than a lost recording, because the caller
+/// expects a reply.
 pub(super) fn check_recording_audio(cluster: &Cluster) -> Check {
     let (calls, messages) = (cluster.recordings_lost, cluster.messages_lost);
     let mut lost = Vec::new();

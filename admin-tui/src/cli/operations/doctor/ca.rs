@@ -1,4 +1,4 @@
-//! The check of the cluster CA.
+//! Checks the cluster CA.
 
 use jiff::tz::TimeZone;
 use strowger_api::{Alarm, ops};

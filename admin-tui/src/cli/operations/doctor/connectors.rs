@@ -1,4 +1,4 @@
-//! The check of e-mail, SMS and messenger connectors.
+//! Checks e-mail, SMS and messenger connectors.
 
 use strowger_api::{Actor, Alarm, ops};
 

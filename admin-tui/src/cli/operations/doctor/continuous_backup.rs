@@ -1,4 +1,4 @@
-//! The check of continuous backup: its lag and recovery window.
+//! Checks the lag and recovery window of continuous backup.
 
 use jiff::tz::TimeZone;
 use strowger_api::{Alarm, Cluster};

@@ -1,4 +1,4 @@
-//! The check that a service address reaches each trunk.
+//! Checks that each trunk is reachable from a service address.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use strowger_api::{Trunk, ops};
 use super::{Check, Outcome, check};
 use crate::cli::Session;
 
-/// Asks every given node, since each has its own routing table. `None` if there is nothing to report.
+/// Queries every endpoint, since each node has its own routing table. `None` if there is nothing to report.
 pub(super) fn run(session: &Session) -> Option<Check> {
     let lists = (0..session.client.access().endpoints.len())
         .filter_map(|index| session.client.get_from::<Vec<Trunk>>(index, ops::trunk_list().target()).ok());

@@ -1,18 +1,16 @@
-//! Checks that people reach each other: phones are there, talks have sound, and callers from outside get in. The nodes
-//! see that and raise alarms.
+//! Reachability checks, based on node alarms: registrations, call audio and inbound calls.
 
 use strowger_api::{Alarm, CallAudioQuality};
 
 use super::{Check, Outcome, check, with_remedy};
 
-/// Many phones that lose their registration together are told in an alarm, and so are phones whose service address is gone.
+/// Reports a mass loss of registrations, and phones whose service address is gone.
 pub(super) fn check_registrations(alarms: &[Alarm]) -> Check {
     let fine = "no mass loss of registrations";
     told_in(alarms, &["SW0645", "SW0647"], ("phones stay registered", fine))
 }
 
-/// Talks that are silent in both directions or in one. Those that raise no alarm, such as calls from one machine, are
-/// a warning.
+/// Reports calls with one-way or no audio. Those that raise no alarm, such as calls from a single host, are a warning.
 pub(super) fn check_call_audio(alarms: &[Alarm], calls: &[CallAudioQuality]) -> Check {
     let (name, fine) = ("talks have sound", "no calls with missing audio");
     let told = told_in(alarms, &["SW0644", "SW0636"], (name, fine));
@@ -26,16 +24,15 @@ pub(super) fn check_call_audio(alarms: &[Alarm], calls: &[CallAudioQuality]) -> 
     check(name, &[what], String::new()).counts_as(Outcome::Warning)
 }
 
-/// Callers from outside who are refused, mostly because the site lacks an address or number of a carrier; or who get no
-/// answer at a service address. A node without quorum or with a full disk refuses them too.
+/// Reports inbound calls that are rejected, usually because the site lacks a carrier's address or number, or that get
+/// no response at a service address. A node without quorum or with a full disk also rejects them.
 pub(super) fn check_inbound_calls(alarms: &[Alarm]) -> Check {
     let codes = ["SW0654", "SW0655", "SW0646", "SW0635", "SW0623", "SW0605", "SW0126"];
     let fine = "no recent rejections";
     told_in(alarms, &codes, ("callers reach your numbers", fine))
 }
 
-/// A check, with its name and its words for a good result, that finds the alarms of these codes. Without a critical
-/// one it is a warning.
+/// Builds a check from the alarms with these codes. It fails if one is critical, and is a warning otherwise.
 fn told_in(alarms: &[Alarm], codes: &[&str], (name, fine): (&'static str, &str)) -> Check {
     let is_critical = |alarm: &Alarm| codes.contains(&alarm.code.as_str()) && alarm.severity != "warning";
     let told: Vec<String> = codes.iter().flat_map(|code| with_remedy(alarms, code)).collect();

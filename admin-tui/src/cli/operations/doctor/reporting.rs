@@ -1,4 +1,4 @@
-//! The check of the reporting database.
+//! Checks the reporting database.
 
 use strowger_api::{ReportingCopy, ops};
 
@@ -9,7 +9,7 @@ use crate::cli::Session;
 pub(super) fn run(session: &Session) -> Option<Check> {
     let copies: Vec<ReportingCopy> = session.client.call(ops::reporting_status()).ok()?;
     let has = |state: &str| copies.iter().any(|copy| copy.state == state);
-    // No call depends on it.
+    // At worst a warning, since calls do not depend on it.
     let outcome = if has("failed") || has("behind") {
         Outcome::Warning
     } else if has("unknown") {

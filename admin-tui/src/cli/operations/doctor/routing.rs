@@ -1,4 +1,4 @@
-//! The check of routed service addresses: BGP sessions and address hooks.
+//! Checks routed service addresses: BGP sessions and address hooks.
 
 use strowger_api::{Alarm, Cluster, Node};
 

@@ -1,4 +1,4 @@
-//! The check of when each node last verified its store and recordings.
+//! Checks when each node last scrubbed its store and recordings.
 
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};

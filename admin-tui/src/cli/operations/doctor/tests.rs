@@ -1,4 +1,4 @@
-//! Each check is given a broken fact, and has to find it.
+//! Feeds each check a faulty state and verifies that it is detected.
 
 use super::*;
 

@@ -39,7 +39,7 @@ fn unknown(why: String) -> Check {
     check(NAME, &[why], String::new()).counts_as(Outcome::Unknown)
 }
 
-/// What losing a zone would cost, if anything.
+/// Describes the impact of losing a zone, if any.
 fn loss(zone: &Zone) -> Option<String> {
     let mut costs = Vec::new();
     if zone.loses_quorum {

@@ -1,18 +1,18 @@
-//! The carriers of a new site: one that knows our addresses, or one at which we register.
+//! Carriers for a new site, with IP authentication or outbound registration.
 
 use std::net::{SocketAddr, ToSocketAddrs};
 
 use super::presets;
 use crate::error::Failure;
 
-/// A carrier, as the file tells it.
+/// A carrier's trunk settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Carrier {
-    /// Our account there, if it wants a registration.
+    /// Account name, if the carrier requires registration.
     pub(super) account: Option<String>,
-    /// Its servers, as SIP URIs.
+    /// SIP URIs of the carrier's servers.
     pub(super) servers: Vec<String>,
-    /// Networks from which its calls come. With an account they are known by that.
+    /// Source networks of inbound calls. Empty with an account, which identifies the calls instead.
     pub(super) sources: Vec<String>,
     /// The trunk keys of a preset, which replace `servers` and `sources`.
     pub(super) preset: Option<String>,
@@ -23,7 +23,7 @@ impl Carrier {
         hosts.iter().map(|host| Self::of(host)).collect()
     }
 
-    /// Reads a server's name or address, behind `USER@` if it wants a registration.
+    /// Parses a preset, `HOST`, or `USER@HOST` for a carrier that requires registration.
     fn of(text: &str) -> Result<Self, Failure> {
         let text = text.trim();
         if let Some(keys) = presets::keys(text)? {
@@ -56,7 +56,7 @@ impl Carrier {
         })
     }
 
-    /// A carrier whose calls are known by its addresses. Calls to it follow its name, if it has one.
+    /// A carrier with IP authentication. Outbound calls use the host name, if one is given.
     fn by_address(host: &str) -> Result<Self, Failure> {
         let with_port = if host.contains(':') { host.to_owned() } else { format!("{host}:5060") };
         let found = with_port.to_socket_addrs().into_iter().flatten();
@@ -79,7 +79,7 @@ impl Carrier {
         })
     }
 
-    /// The one of a suggestion in the file.
+    /// Placeholder for the commented-out example trunk.
     pub(super) fn example() -> Self {
         Self {
             preset: None,

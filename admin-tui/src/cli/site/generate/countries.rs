@@ -1,25 +1,24 @@
-//! The country of a company, as its site file describes it. For one that is not known, the user gives
-//! the calling code.
+//! Country settings for a new site. For an unknown country, the user gives the calling code.
 
 use strowger_types::countries;
 
 use crate::error::Failure;
 
-/// A country as the site file describes it.
+/// A country's dialling settings and time zone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Country {
     /// Calling code.
     pub(super) code: String,
     /// Time zone, if it is known.
     pub(super) zone: Option<&'static str>,
-    /// Digits before an area code.
+    /// National trunk prefix, dialled before an area code.
     pub(super) trunk: &'static str,
-    /// Digits before a calling code.
+    /// Dialled before a country calling code.
     pub(super) abroad: &'static str,
 }
 
 impl Country {
-    /// The country of these letters or with this calling code.
+    /// Parses an ISO country code or a calling code.
     pub(super) fn parse(text: &str) -> Result<Self, Failure> {
         if let Some(known) = countries::lookup(text) {
             return Ok(Self {

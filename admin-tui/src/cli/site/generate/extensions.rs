@@ -10,24 +10,24 @@ use crate::cli::pbx::atomic_import;
 use crate::cli::table;
 use crate::error::Failure;
 
-/// The fewest digits of a DID.
+/// Minimum number of digits in a DID.
 const DID_DIGITS: usize = 7;
 
-/// The phones of the company.
+/// The company's extensions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ExtensionRoster {
-    /// Ranges of extensions whose passwords are still to be made.
+    /// Extension ranges whose passwords are yet to be generated.
     ranges: Vec<String>,
-    /// Extensions of a table, in its order.
+    /// Extensions read from a table, in order.
     listed: Vec<User>,
     /// Caller IDs other than the main DID, with the extensions that use them.
     pub(super) dids: BTreeMap<String, Vec<String>>,
-    /// The table's name, how its columns were read, and its disabled rows.
+    /// The table's file name. `columns` reports how its columns were mapped and which rows are disabled.
     file: String,
     columns: Vec<String>,
 }
 
-/// Extensions that count up, such as `b000-b099`.
+/// Consecutive extensions, such as `b000-b099`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ExtensionRange<'r> {
     prefix: &'r str,
@@ -37,7 +37,7 @@ pub(super) struct ExtensionRange<'r> {
 }
 
 impl<'r> ExtensionRange<'r> {
-    /// Reads a range, or a single extension.
+    /// Parses a range or a single extension.
     pub(super) fn parse(range: &'r str) -> Option<Self> {
         let (first, last) = range.split_once('-').unwrap_or((range, range));
         let (prefix, from) = split(first)?;
@@ -60,7 +60,7 @@ impl<'r> ExtensionRange<'r> {
     }
 }
 
-/// Letters and trailing digits.
+/// Splits a name into its prefix and trailing digits.
 fn split(name: &str) -> Option<(&str, &str)> {
     let name = name.trim();
     let digits = name.bytes().rev().take_while(u8::is_ascii_digit).count();
@@ -69,7 +69,7 @@ fn split(name: &str) -> Option<(&str, &str)> {
 }
 
 impl ExtensionRoster {
-    /// Ranges with commas between them, or the name of a table.
+    /// Parses comma-separated ranges, or the path of a table.
     pub(super) fn parse(text: &str, options: &Options) -> Result<Self, Failure> {
         let path = Path::new(text.trim());
         let ending = path.extension().unwrap_or_default();
@@ -163,7 +163,7 @@ impl ExtensionRoster {
         self.listed.iter().any(needs_table)
     }
 
-    /// The first extensions, each with the name of the person if it is known.
+    /// The first `count` extensions, each with its display name if known.
     pub(super) fn first(&self, count: usize) -> Vec<(String, &str)> {
         if !self.listed.is_empty() {
             let people = self.listed.iter().take(count);
@@ -176,7 +176,7 @@ impl ExtensionRoster {
         names.map(|extension| (extension, "")).collect()
     }
 
-    /// The name of the person at an extension of the table, if it has one.
+    /// The display name of an extension from the table, if any.
     pub(super) fn name_of(&self, extension: &str) -> Option<&str> {
         let mut people = self.listed.iter();
         let person = people.find(|person| person.extension == extension)?;
@@ -205,7 +205,7 @@ fn needs_table(user: &User) -> bool {
         || user.emergency_caller_id.is_some()
         || user.record.is_some()
         || user.is_unlisted;
-    // `range` would take these signs for a range.
+    // `range` would parse these characters as a range.
     user.password.is_some() || has_settings || user.extension.contains(['-', '.'])
 }
 
@@ -241,7 +241,7 @@ fn check(extension: &str, before: &BTreeSet<String>) -> Result<(), Error> {
     pbx::check_new_extension(extension)
 }
 
-/// Extensions as ranges, where they count up. One with a name stands alone.
+/// Collapses consecutive extensions into ranges. Named extensions stay separate.
 fn runs<'p>(people: impl Iterator<Item = &'p User>) -> Vec<String> {
     let mut runs: Vec<(String, String)> = Vec::new();
     let mut was_named = false;

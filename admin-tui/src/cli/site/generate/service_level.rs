@@ -1,12 +1,11 @@
-//! The formula of the service level: companies divide by different callers, and a manager should find the
-//! figure that was reported so far.
+//! Service level formulas. Companies use different denominators, and the result should match their existing reports.
 
 use strowger_types::named_enum;
 
 use crate::error::Failure;
 
 named_enum! {
-    /// The callers by whose number those answered in time are divided.
+    /// The denominator for calls answered within target.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
     pub enum ServiceLevel {
         /// Offered calls, excluding short abandons
@@ -28,7 +27,7 @@ impl ServiceLevel {
         })
     }
 
-    /// Its name in the site file, and what it means.
+    /// The formula's site file name and its description.
     pub(super) fn formula(self) -> (&'static str, &'static str) {
         match self {
             Self::Patient => ("SL-C", "answered within target / (offered - short abandons)"),

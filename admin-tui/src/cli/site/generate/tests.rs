@@ -1,4 +1,4 @@
-//! New site files. The daemon's tests read the one of the documentation.
+//! Tests of `site new`. The daemon's tests load the documented example.
 
 use super::*;
 
@@ -173,7 +173,7 @@ fn facts_that_do_not_fit_are_refused() {
 #[test]
 fn a_wrong_answer_is_asked_for_again() {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    // An empty answer takes the usual value.
+    // An empty answer selects the default.
     let answers = [
         "&",
         "A. Meyer & Co.",

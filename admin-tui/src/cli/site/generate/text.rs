@@ -1,10 +1,10 @@
-//! The text of a new site file. It is written for people who have never seen one.
+//! Renders a new site file, with comments for first-time users.
 
 use super::carrier::{self, Carrier};
 use super::{Plan, Template, USUAL_NUMBERS, office};
 use crate::text::sanitise;
 
-/// People who answer the queue to begin with. The file says how to add more.
+/// Number of initial agents. The file explains how to add more.
 const AGENTS: usize = 3;
 
 pub(super) fn render_site(plan: &Plan) -> String {
@@ -42,7 +42,7 @@ fn head(plan: &Plan) -> String {
     )
 }
 
-/// A list of texts as TOML writes it.
+/// Formats a TOML array of strings.
 fn list(texts: impl Iterator<Item = String>) -> String {
     let texts: Vec<String> = texts.map(|text| format!("\"{text}\"")).collect();
     format!("[{}]", texts.join(", "))
@@ -227,7 +227,7 @@ fn trunk(plan: &Plan) -> String {
 "
         )
     };
-    // A number that only phones of the house can dial is of no use to the people they call.
+    // An internal number is useless as an outbound caller ID.
     let is_inside = USUAL_NUMBERS.contains(&plan.number.as_str());
     let (mark, number) = match (is_inside, is_there) {
         (false, _) => ("", plan.number.as_str()),
@@ -261,7 +261,7 @@ name = \"{name}\"
     format!("{meaning}{lines}")
 }
 
-/// The lines that say how a carrier and the exchange find and know each other.
+/// A trunk's addressing and authentication keys.
 fn way_to(name: &str, carrier: &Carrier) -> String {
     if let Some(keys) = &carrier.preset {
         return keys.replace(super::presets::SECRET, &carrier::secret_file(name));

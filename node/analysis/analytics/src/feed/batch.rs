@@ -1,4 +1,4 @@
-//! One transaction of the feed: journalled changes first, then a part of the backfill.
+//! One transaction of the feed: journalled changes first, then a slice of the backfill.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -13,8 +13,8 @@ use strowger_model::site::Site;
 use super::{Change, Checkpoint, CopyError, Projected, Selection, Sink, SourceKey, limits, sources};
 use crate::tables::{self, Projector};
 
-/// Advances a copy towards `view`, which must continue its checkpoint. False if only the cursor has moved, past no
-/// change. After an error, discard both the transaction and the checkpoint.
+/// Advances a replica towards `view`, which must continue its checkpoint. False if only the cursor moved and nothing
+/// was written. After an error, discard both the transaction and the checkpoint.
 pub(crate) fn advance(
     sink: &mut dyn Sink,
     checkpoint: &mut Checkpoint,
@@ -48,7 +48,7 @@ pub(crate) struct Batch<'a> {
 }
 
 impl<'a> Batch<'a> {
-    /// Restarts the backfill if the copy was made by a different projector.
+    /// Restarts the backfill if the replica was built by a different projector.
     pub fn new(sink: &'a mut dyn Sink, checkpoint: &'a mut Checkpoint, rows: &'a dyn RowsRead, site: &Site) -> Self {
         let projector = Projector::new(site);
         let fingerprint = projector.fingerprint();
@@ -79,7 +79,7 @@ impl<'a> Batch<'a> {
                 None => vec![number],
             };
             let start = successor(&after);
-            // One version of a large site has megabytes.
+            // A single version of a large site is megabytes in size.
             let limit = if table == Table::Site { 1 } else { limits::SCAN_ROWS };
             let (mut changes, mut is_done) = (Vec::new(), false);
             while !is_done && changes.len() < limits::CHUNK_ROWS && has_room(count, bytes) {

@@ -1,4 +1,4 @@
-//! How far a copy has come. It is stored in the copy, in the same transaction as its rows.
+//! A replica's progress. It is stored in the replica, in the same transaction as its rows.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,18 +20,18 @@ pub(crate) struct Checkpoint {
     pub scans: BTreeMap<u8, Option<Vec<u8>>>,
     /// Source rows that the backfill has read.
     pub scanned: u64,
-    /// Its estimated progress.
+    /// The estimated progress of the backfill.
     pub percent: u8,
     /// Source rows that could not be projected.
     pub unreadable: BTreeSet<SourceKey>,
 }
 
-/// The state of a copy.
+/// The state of a replica.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// It has all changes up to this log index.
+    /// All changes up to this log index are applied.
     pub index: u64,
-    /// It had all of this node's changes when it was asked.
+    /// All of this node's changes were applied at the time of the request.
     pub is_current: bool,
     /// The source tables that are still backfilling.
     pub pending: Vec<&'static str>,
@@ -44,7 +44,7 @@ pub struct Progress {
 }
 
 impl Checkpoint {
-    /// A copy that follows the journal from here, and has yet to scan everything.
+    /// A checkpoint at the journal's current position, with the full backfill still to come.
     pub fn start(view: &JournalView<'_>) -> Self {
         Self { cursor: view.position().index, seen: view.position(), ..Self::default() }
     }
@@ -75,12 +75,12 @@ impl Checkpoint {
 }
 
 impl Progress {
-    /// True if the copy has all of the history.
+    /// True if the replica has the full history.
     pub fn is_complete(&self) -> bool {
         self.require_complete().is_ok()
     }
 
-    /// The same as a result.
+    /// Like [`Self::is_complete`], but returns the reason as an error.
     pub fn require_complete(&self) -> Result<(), CopyError> {
         if !self.pending.is_empty() {
             Err(CopyError::Backfilling(self.percent))

@@ -1,4 +1,4 @@
-//! Why a copy cannot be read or written.
+//! Errors of the reporting database.
 
 use rusqlite::ErrorCode;
 use strowger_cluster::StoreError;
@@ -16,7 +16,7 @@ pub enum CopyError {
     /// This many source rows are missing.
     #[error("the reporting database lacks stored rows that cannot be decoded ({0})")]
     Unreadable(usize),
-    /// The remaining disk space is left to Raft.
+    /// The remaining disk space is reserved for Raft.
     #[error("the reporting database is paused because disk space is low")]
     LowDisk,
     /// The WAL is at its limit.

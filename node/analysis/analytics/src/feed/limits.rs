@@ -1,4 +1,4 @@
-//! The limits of the feed, each with its reason.
+//! Limits and timeouts of the change feed.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ pub const BATCH_INTERVAL: Duration = Duration::from_secs(2);
 /// How often an idle node checks its file and disk space.
 pub const IDLE_INTERVAL: Duration = Duration::from_secs(60);
 
-/// How often the file is checked for corruption, and expired words leave the search index.
+/// How often the file is checked for corruption, and expired terms are purged from the search index.
 pub const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
 
 /// Source rows per transaction. New changes and readers wait for at most one such batch.
@@ -17,31 +17,31 @@ pub const BATCH_ROWS: usize = 1_000;
 /// A backfill ends its transaction early after this long, so that an overloaded node still feeds new changes in time.
 pub const BATCH_TIME: Duration = Duration::from_millis(500);
 
-/// Rows of a backfill between two checks of [`BATCH_TIME`].
+/// Backfill rows between two checks of [`BATCH_TIME`].
 pub const CHUNK_ROWS: usize = 250;
 
-/// Bytes of source rows that are projected at once.
+/// Bytes of source rows projected per batch.
 pub const BATCH_BYTES: usize = 2 << 20;
 
 /// Rows per read of a backfill, by which it may exceed [`BATCH_BYTES`].
 pub const SCAN_ROWS: usize = 50;
 
-/// Unreadable source rows that the checkpoint remembers. More are a systematic fault, which stops the feed.
+/// Maximum unreadable source rows tracked in the checkpoint. More indicate a systematic error, which stops the feed.
 pub const UNREADABLE_MAX: usize = 100;
 
 /// SQLite's page cache for the feed, in KiB.
 pub const CACHE_KIB: u64 = 16 << 10;
 
-/// A larger WAL pauses the backfill until the readers that pin it have finished.
+/// Above this WAL size, the backfill pauses until the readers that pin it have finished.
 pub const WAL_BACKFILL_BYTES: u64 = 64 << 20;
 
-/// A larger WAL pauses all writes in the same way.
+/// Above this WAL size, all writes pause until the readers that pin it have finished.
 pub const WAL_BYTES_MAX: u64 = 512 << 20;
 
-/// A smaller file is not worth deleting when the disk is full.
+/// Minimum file size for eviction when the disk is full; a smaller file would free too little.
 pub const EVICT_BYTES_MIN: u64 = 32 << 20;
 
-/// How long a purge waits for the copies to catch up. It is retried every minute.
+/// How long a purge waits for the replicas to catch up. It is retried every minute.
 pub const PURGE_WAIT: Duration = Duration::from_secs(10);
 
 /// A PostgreSQL writer that is silent for this long is replaced. With [`BATCH_INTERVAL`], that takes less than 10 s.
@@ -55,11 +55,11 @@ pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub const STATEMENT_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The same for DDL, which may index years of history.
+/// Statement timeout for DDL, which may index years of history.
 pub const DDL_TIMEOUT: Duration = Duration::from_secs(1_800);
 
-/// A copy with a longer lag is reported as behind, and raises an alarm if it is failing.
+/// Above this lag, a replica is reported as behind, and raises an alarm if it is failing.
 pub const LAG_MAX: Duration = Duration::from_secs(10);
 
-/// A longer lag raises the alarm even without an error. A bulk import may cause a shorter one.
+/// Above this lag, the alarm is raised even without an error. A bulk import may cause a shorter lag.
 pub const LAG_ALARM: Duration = Duration::from_secs(120);

@@ -1,7 +1,7 @@
-//! The feed: rereads changed rows, and replaces what they project to in a copy.
+//! The change feed: rereads changed rows, and replaces their projections in a replica.
 //!
-//! A backfill does the same for ranges of keys, between batches of changes. Both are idempotent, so they may overlap,
-//! and a backfill also corrects a copy in place.
+//! A backfill does the same for key ranges, between batches of changes. Both are idempotent, so they may overlap, and a
+//! backfill also repairs a replica in place.
 
 mod batch;
 mod checkpoint;
@@ -38,7 +38,7 @@ pub(crate) enum Selection {
     Range(SourceKey, SourceKey),
 }
 
-/// An open transaction of a copy.
+/// An open transaction on a replica.
 pub(crate) trait Sink {
     /// The sources of the rows that have one of `values` in `column`.
     fn sources_where(
@@ -50,7 +50,7 @@ pub(crate) trait Sink {
 
     fn replace(&mut self, table: &TableDecl, old: &Selection, new: &[Projected]) -> Result<(), CopyError>;
 
-    /// Called between rows, so that a server does not take a slow batch for a frozen node.
+    /// Called between rows, so that the server does not mistake a slow batch for a frozen node.
     fn keep_alive(&mut self) -> Result<(), CopyError> {
         Ok(())
     }
@@ -74,7 +74,7 @@ fn sources(indexed: &[Table]) -> BTreeSet<Table> {
     tables::SOURCES.iter().chain(indexed).copied().collect()
 }
 
-/// Read it after the rows, so that it is not older than they are.
+/// The current site. Read it after the rows, so that it is at least as recent.
 pub(crate) fn current_site(state: &SharedState) -> Option<Arc<Site>> {
     let state = state.read();
     state.sites.values().next().map(|row| Arc::clone(&row.site))

@@ -1,4 +1,4 @@
-//! The background jobs that feed the copies and raise their alarms.
+//! The background jobs that feed the replicas and raise their alarms.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -15,9 +15,9 @@ use crate::feed::{CopyError, limits};
 use crate::postgres::PostgresCopy;
 
 impl Analytics {
-    /// Feeds the SQLite file, for ever.
+    /// Runs the SQLite feed loop.
     pub async fn run_sqlite(self: Arc<Self>, alarms: NodeAlarms) {
-        // Threads of its own show the feed's CPU time. Without them, it shares the caller's.
+        // A dedicated runtime makes the feed's CPU time visible. Without one, it shares the caller's.
         let side = SideRuntime::strict("reporting-feed");
         let runtime = side.as_ref().map_or_else(|_| Handle::current(), |side| side.handle().clone());
         let mut head = self.cluster.journal_head();
@@ -35,7 +35,7 @@ impl Analytics {
         }
     }
 
-    /// Maintains the SQLite file daily, for ever.
+    /// Runs the daily maintenance of the SQLite file.
     pub async fn run_maintenance(self: Arc<Self>) {
         loop {
             sleep(limits::MAINTENANCE_INTERVAL).await;
@@ -45,7 +45,7 @@ impl Analytics {
         }
     }
 
-    /// Feeds PostgreSQL, or stands by to do so, for ever.
+    /// Runs the PostgreSQL feed loop, as the writer or a standby.
     pub async fn run_postgres(self: Arc<Self>, alarms: NodeAlarms) {
         while let Some(postgres) = self.postgres.get() {
             let began = Instant::now();

@@ -20,7 +20,7 @@ pub enum PeerRequest {
     Rebuild,
     /// Starts a backfill of PostgreSQL.
     Resync {
-        /// Also if it has another cluster's data.
+        /// Overwrite another cluster's data.
         take_over: bool,
     },
 }

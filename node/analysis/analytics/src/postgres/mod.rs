@@ -1,7 +1,7 @@
-//! The copy in PostgreSQL, which any configured node can feed.
+//! The PostgreSQL replica, which any configured node can feed.
 //!
-//! Each transaction locks the row of `strowger._feed`, and takes its checkpoint from there. That lock is the fence: a
-//! former writer has no state with which it could overwrite newer rows. The writer's lease only avoids contention.
+//! Each transaction locks the row in `strowger._feed`, and reads its checkpoint from there. That lock provides fencing:
+//! a former writer has no state with which it could overwrite newer rows. The writer's lease only avoids contention.
 
 mod schema;
 mod session;
@@ -31,7 +31,7 @@ pub(crate) struct PostgresCopy {
     pub health: Mutex<Health>,
 }
 
-/// The row of `strowger._feed`. Its ages are by the server's clock.
+/// The row in `strowger._feed`. Ages are measured by the server's clock.
 struct Control {
     cluster: String,
     writer: String,
@@ -161,7 +161,7 @@ impl PostgresCopy {
         Ok(progress.has_work())
     }
 
-    /// True if the entry at `index` will not reach this node, because `recover` has given it up.
+    /// True if the entry at `index` will never reach this node, because `recover` discarded it.
     fn is_lost(&self, index: u64, control: &Control) -> bool {
         index > self.cluster.stats().last_log
             && (self.cluster.is_caught_up_leader() || control.since_write > limits::LOST_LOG_AFTER)

@@ -9,12 +9,12 @@ use super::session::Session;
 use crate::feed::{CopyError, index_ddl};
 use crate::tables::{self, Column, TableDecl};
 
-/// The file number and the columns of each reporting table that exists.
+/// The `relfilenode` and the columns of each existing reporting table.
 pub(super) struct Catalog(BTreeMap<String, (u32, Vec<String>)>);
 
 /// Creates the feed's own table and row, if they are missing.
 pub(super) fn bootstrap(session: &mut Session, cluster: &str) -> Result<(), CopyError> {
-    // Unlike `to_regclass`, the catalog's tables show what another node has just committed.
+    // Unlike `to_regclass`, the catalog tables reflect what another node has just committed.
     let exists = "EXISTS (SELECT FROM pg_tables WHERE schemaname = 'strowger' AND tablename = '_feed')";
     if session.holds(exists)? && session.holds("EXISTS (SELECT FROM strowger._feed)")? {
         return Ok(());
@@ -90,7 +90,7 @@ impl Catalog {
     }
 }
 
-/// ALTER TABLE waits for all readers, so it is used only for columns that `existing` lacks.
+/// The DDL for a table. ALTER TABLE waits for all readers, so it is used only for columns that `existing` lacks.
 fn ddl(table: &TableDecl, existing: Option<&[String]>) -> String {
     let name = qualified(table);
     let missing: Vec<String> = columns(table)

@@ -60,7 +60,7 @@ impl Sink for Session {
     }
 }
 
-/// A value that PostgreSQL rejects would fail its batch for ever.
+/// A value in PostgreSQL's input format. One that PostgreSQL rejects would fail its batch forever.
 fn input_text(value: &Value) -> Option<String> {
     if let Value::Date(day) = value
         && day.year() < 1

@@ -1,9 +1,10 @@
-//! Traces the values of a query result to the people who hold them, so that an erasure deletes only the stored reports
-//! that show something of its subject.
+//! Traces the values of a query result to their owners, so that an erasure deletes only the stored reports that contain
+//! its subject's data.
 //!
-//! SQL can rename and combine columns freely, so values are matched, not columns. A **fact** is the hash of a value and
-//! its holder. A result is stale once all facts behind one of its values have left the database. Text that matches
-//! nothing may encode anybody's data, and is stale after any erasure. All functions scan tables, and block.
+//! SQL can rename and combine columns freely, so values are matched, not columns. A **fingerprint** is the hash of a
+//! value and its owner. A result is stale once all fingerprints behind one of its values are gone from the database.
+//! Text that matches nothing may encode anyone's data, and is stale after any erasure. All functions scan tables, and
+//! block.
 
 mod scan;
 mod trace;
@@ -22,12 +23,12 @@ use crate::query::{columns, tables};
 pub struct Provenance {
     /// The personal columns that were read, by table.
     columns: BTreeMap<String, BTreeSet<String>>,
-    /// The facts behind each personal value.
+    /// The fingerprints behind each personal value.
     values: BTreeSet<BTreeSet<u64>>,
 }
 
 impl Provenance {
-    /// That of a result which may show anybody.
+    /// The provenance of a result that may contain anyone's data.
     pub fn unknown() -> Self {
         Self { values: BTreeSet::from([BTreeSet::new()]), ..Self::default() }
     }
@@ -37,7 +38,7 @@ impl Provenance {
         self.values.is_empty()
     }
 
-    /// True if one of its values has no known holder.
+    /// True if one of its values has no known owner.
     pub fn is_stale(&self) -> bool {
         self.values.iter().any(BTreeSet::is_empty)
     }
@@ -49,7 +50,7 @@ impl Provenance {
         self.values.extend(other.values);
     }
 
-    /// Those of its facts that the database still has.
+    /// The fingerprints that still exist in the database.
     pub fn current_facts(&self, db: &Connection) -> Result<BTreeSet<u64>, CopyError> {
         let wanted: BTreeSet<u64> = self.values.iter().flatten().copied().collect();
         let mut found = BTreeSet::new();
@@ -65,7 +66,7 @@ impl Provenance {
         Ok(found)
     }
 
-    /// Forgets all other facts.
+    /// Drops the fingerprints that are not in `current`.
     pub fn retain(&mut self, current: &BTreeSet<u64>) {
         self.values = self.values.iter().map(|facts| facts & current).collect();
     }

@@ -1,11 +1,11 @@
-//! Reads the values of a table's columns, each with its holder.
+//! Reads the values of a table's columns, each with its owner.
 
 use rusqlite::Connection;
 use serde_json::Value;
 
 use crate::tables::{Column, Sensitivity, TableDecl, Type};
 
-/// A text, or a part of a JSON column.
+/// A text value, or one element of a JSON column.
 pub(super) struct SourceValue<'a> {
     /// Normalised.
     pub text: String,

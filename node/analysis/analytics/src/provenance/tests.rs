@@ -1,4 +1,4 @@
-//! Which results an erasure makes stale.
+//! Staleness of query results after an erasure.
 
 use strowger_model::site::PrivacyLevel;
 
@@ -29,7 +29,7 @@ fn database(erased: &[&str]) -> Connection {
     db
 }
 
-/// Whether the result is stale after erasing a stranger, Ann, Ben, and both.
+/// Whether the result is stale after erasing an unrelated person, Ann, Ben, and both.
 fn staleness(sql: &str) -> [bool; 4] {
     let mut job = Job::new("", sql);
     job.viewer.masking.numbers = PrivacyLevel::Nothing;

@@ -13,9 +13,9 @@ use crate::CopyError;
 use crate::query::{columns_in, is_aggregate, tables_in};
 use crate::tables::{Column, Sensitivity, Type};
 
-/// A value with more holders is a category, such as a region.
+/// A value with more owners than this is a category, such as a region.
 const HOLDERS_MAX: usize = 10;
-/// A number with more digits may be an identifier, as in number masking.
+/// A number with more digits than this may be an identifier, as in number masking.
 const FIGURE_DIGITS_MAX: usize = 6;
 /// The longest value that is recognised within a cell.
 const PHRASE_WORDS_MAX: usize = 6;
@@ -26,7 +26,7 @@ const PHRASES_MAX: usize = 100_000;
 #[derive(Default)]
 struct Origin {
     facts: BTreeSet<u64>,
-    /// The facts in which it is a customer's ID, whatever else has the same text.
+    /// The fingerprints in which the phrase is a customer ID, regardless of other values with the same text.
     ids: BTreeSet<u64>,
     is_plain: bool,
     is_master_data: bool,
@@ -123,7 +123,7 @@ impl Tracer {
         }
     }
 
-    /// The facts behind each personal value of a row; `None` if the row may be anybody's.
+    /// The fingerprints behind each personal value of a row; `None` if the row cannot be attributed.
     fn personal_values(&self, row: &[Value]) -> Option<Vec<BTreeSet<u64>>> {
         let (mut values, mut texts, mut ids) = (Vec::new(), Vec::new(), BTreeSet::<u64>::new());
         for cell in row {
@@ -188,7 +188,7 @@ fn is_visible_text(column: &Column) -> bool {
         || column.kind == Type::Text && !matches!(column.sensitivity, Sensitivity::Name | Sensitivity::Content)
 }
 
-/// True for a number, month, date or time, which is personal only if somebody holds exactly that value.
+/// True for a number, month, date or time, which is personal only if an owner has exactly that value.
 fn is_figure(cell: &Value) -> bool {
     cell.as_str().is_none_or(|text| text.parse::<Date>().is_ok() || format!("{text}-01").parse::<Date>().is_ok())
 }

@@ -1,4 +1,4 @@
-//! Why a query failed, and what to do about it.
+//! Query errors, with their remedies.
 
 use rusqlite::{Error, ErrorCode};
 use serde::{Deserialize, Serialize};
@@ -17,7 +17,7 @@ pub enum QueryError {
         /// The remedy.
         next: String,
     },
-    /// It exceeded this many seconds.
+    /// The query exceeded its time limit, in seconds.
     Timeout(u64),
     Memory,
     ResultSize,

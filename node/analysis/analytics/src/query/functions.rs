@@ -1,4 +1,4 @@
-//! The SQL functions that we add. Only the views can call the internal ones: validation does not know them.
+//! Custom SQL functions. Only the views can call the internal ones, because they are not registered during validation.
 
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
@@ -12,8 +12,8 @@ use strowger_platform::masking::{HIDDEN, Mask};
 
 use super::{Masking, NameRanges};
 
-/// Starts the tag of a masked value: a hash under a key of this query, so that joins and groups stay exact.
-/// It is a Unicode noncharacter.
+/// Starts the tag of a masked value: a hash with a per-query key, so that joins and groups stay exact. It is a Unicode
+/// noncharacter.
 const TAG: char = '\u{fdd0}';
 const TAG_DIGITS: usize = 16;
 

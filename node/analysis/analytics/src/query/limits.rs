@@ -20,16 +20,16 @@ pub const NICE: i32 = 15;
 /// Rows of a result. The node holds a result in memory.
 pub const ROWS_MAX: usize = 100_000;
 
-/// Its rows times its columns.
+/// Rows times columns of a result.
 pub const VALUES_MAX: usize = 1_000_000;
 
-/// The size of its texts, as JSON.
+/// Total size of a result's strings, as JSON.
 pub const RESULT_MB: usize = 16;
 
 /// A single value or intermediate row.
 pub const VALUE_MB: i32 = 4;
 
-/// Queries that a node runs at once. Saved reports have as many slots of their own.
+/// Concurrent queries per node. Saved reports have a separate pool of the same size.
 pub const AT_ONCE: usize = 2;
 
 pub const SLOT_WAIT: Duration = Duration::from_secs(10);
@@ -37,7 +37,7 @@ pub const SLOT_WAIT: Duration = Duration::from_secs(10);
 /// The wait for the reporting database to reach the node's applied index.
 pub const CATCH_UP: Duration = Duration::from_secs(15);
 
-/// The same during a backfill, which only a small history finishes in time.
+/// The catch-up wait during a backfill, which only a small history finishes in time.
 pub const BACKFILL_WAIT: Duration = Duration::from_secs(5);
 
 /// The series of a saved report's chart: one for each colour.

@@ -51,7 +51,7 @@ pub struct Job {
     pub timeout: Duration,
 }
 
-/// A whole result.
+/// A complete result set.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Rows {
     /// Unique column names.

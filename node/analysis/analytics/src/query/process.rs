@@ -37,7 +37,7 @@ pub fn run(job: &Job, is_cancelled: &dyn Fn() -> bool) -> Result<Rows, QueryErro
     }
 }
 
-/// Runs a job in this `strowgerd`. The process has ended on return.
+/// Runs a job in a child process of the `strowgerd` at `program`. The child has exited on return.
 pub fn run_in(program: &Path, job: &Job, is_cancelled: &dyn Fn() -> bool) -> Result<Rows, QueryError> {
     let failed = |error: io::Error| QueryError::Unavailable(format!("query process: {error}"));
     let (mut child, mut link) = spawn(program).map_err(failed)?;
@@ -84,11 +84,11 @@ fn exchange(link: &mut UnixStream, job: &Job, is_cancelled: &dyn Fn() -> bool) -
     Ok(None)
 }
 
-/// The body of `strowgerd sql-query`.
+/// The entry point of `strowgerd sql-query`.
 pub fn serve() {
     let job = read_job().map_err(|error| QueryError::Unavailable(error.to_string()));
     let result = job.and_then(|job| execute(&job));
-    // If the daemon is gone, nobody needs the result.
+    // A write error means that the daemon is gone, so the result is not needed.
     let _ = serde_json::to_writer(BufWriter::new(io::stdout().lock()), &result);
     let _ = io::stdout().flush();
 }

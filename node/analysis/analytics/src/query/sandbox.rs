@@ -24,7 +24,7 @@ const PROGRESS_STEPS: i32 = 10_000;
 /// Functions that reach files, pointers or the log.
 const DENIED_FUNCTIONS: [&str; 5] = ["load_extension", "fts3_tokenizer", "fts5", "rtreecheck", "sqlite_log"];
 
-/// What the authorizer saw.
+/// The accesses recorded by the authorizer.
 #[derive(Default)]
 struct Accesses {
     reads: BTreeMap<String, BTreeSet<String>>,
@@ -47,7 +47,7 @@ pub fn execute(job: &Job) -> Result<Rows, QueryError> {
     Ok(Rows { is_partial: !is_complete, ..execute_on(db, job)? })
 }
 
-/// The same on an open database.
+/// Like [`execute`], on an open database.
 pub fn execute_on(mut db: Connection, job: &Job) -> Result<Rows, QueryError> {
     let compiled = compile(job)?;
     let (views, sets) = views::for_viewer(&job.viewer);
@@ -194,7 +194,7 @@ fn unique_names<'n>(names: impl Iterator<Item = &'n str>) -> Vec<String> {
     names.map(unique).collect()
 }
 
-/// An error in our own SQL is not the user's mistake.
+/// An error in our own SQL is not a user error.
 fn setup_failure(error: rusqlite::Error, job: &Job) -> QueryError {
     match QueryError::from_sqlite(error, job) {
         QueryError::Invalid { what, .. } => QueryError::Unavailable(what),

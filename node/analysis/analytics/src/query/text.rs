@@ -8,14 +8,14 @@ use crate::tables::{Column, TableDecl};
 
 const QUOTES: [char; 5] = ['\'', '"', '`', '[', ']'];
 
-/// The first words of SQLite's other statements.
+/// The leading keywords of SQLite statements other than SELECT.
 const OTHER_STATEMENTS: &str = "alter analyze attach begin commit create delete detach drop end explain insert \
     pragma reindex release replace rollback savepoint update vacuum";
 
-/// Longer numbers may identify a person.
+/// Numbers with more digits than this may identify a person.
 const AUDITED_DIGITS_MAX: usize = 3;
 
-/// A statement without its comments and literals, in which an erasure could not recognise a person.
+/// A statement without comments and literals, since an erasure could not recognise personal data in them.
 pub fn audit_text(sql: &str) -> String {
     let sql = &sql[..sql.floor_char_boundary(SQL_BYTES_MAX)];
     let (mut text, mut end) = (String::new(), 0);
@@ -57,7 +57,7 @@ fn is_declared(name: &str) -> bool {
     views::tables().any(|table| table.name == name || table.position(name).is_some())
 }
 
-/// Explains the mistakes for which SQLite's own messages are unclear.
+/// Reports the errors for which SQLite's own messages are unclear.
 pub(super) fn check(sql: &str) -> Result<(), QueryError> {
     if sql.len() > SQL_BYTES_MAX {
         return Err(QueryError::invalid(

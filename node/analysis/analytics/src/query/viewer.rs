@@ -1,4 +1,4 @@
-//! What a viewer may see, as data that can be sent to the query's process.
+//! A viewer's access restrictions, serialisable for the query process.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -85,7 +85,7 @@ impl NameRanges {
         self.0.insert(name.to_owned(), ranges);
     }
 
-    /// Empty if it has none.
+    /// The first name, or an empty string.
     pub(super) fn first_name(&self) -> &str {
         self.0.keys().next().map_or("", String::as_str)
     }

@@ -5,7 +5,7 @@ use strowger_model::site::PrivacyLevel;
 use super::{Masking, NameRanges, RowFilter, Viewer};
 use crate::tables::{ALL, Column, Scope, Sensitivity, TableDecl, Type};
 
-/// Later than any id or time, and so within a name's current term.
+/// Later than any id or time, and so within a name's current ownership period.
 const NOW: &str = "9223372036854775807";
 
 /// The documented tables.
@@ -125,18 +125,18 @@ impl Sets {
             (Scope::Customer, Some(client)) => {
                 format!("t.client IS NULL OR {}", self.any(client, "t.client", NOW))
             }
-            // They belong to no queue. `Viewer` hides them from a scoped login.
+            // These rows belong to no queue. `Viewer` hides them from a scoped login.
             (Scope::Customer, None) | (Scope::Unscoped, _) => return None,
         })
     }
 
-    /// Hides what is not the client's own in a row that it sees.
+    /// Hides other clients' values in a row that this client can see.
     fn for_client(&mut self, scope: Scope, column: &Column, filter: &RowFilter, value: String) -> String {
         let Some(client) = &filter.client else {
             return value;
         };
         let is_shown = match (scope, column.name) {
-            // A client's agent may once have been lent to another client's queue.
+            // A client's agent may once have been temporarily assigned to another client's queue.
             (Scope::AgentTime, "queue") => self.any(&filter.queues, "t.queue", NOW),
             // A client does not see the customer's record.
             (Scope::Case, "customer_number") => "t._has_own_number".to_owned(),

@@ -1,4 +1,4 @@
-//! What is searchable in each kind of row. A filter may only use a term that every matching row gets here.
+//! The searchable terms of each kind of row. A filter may only use a term that every matching row gets here.
 
 use strowger_model::attribution::Attribution;
 use strowger_model::call::LegRole;
@@ -39,7 +39,7 @@ pub fn case_texts(row: &Case, number: Option<E164>) -> Vec<String> {
     texts.cloned().chain(number.map(|number| number.to_string())).collect()
 }
 
-/// What each speaker said. A phrase may span a pause.
+/// One text per speaker, so that a phrase may span a pause.
 pub fn transcript_texts(row: &TranscriptRow) -> Vec<String> {
     let said = |speaker| {
         let own = row.utterances.iter().filter(|one| one.speaker == speaker);

@@ -1,4 +1,4 @@
-//! Skips other people's events without decoding them. Events are too many and too short-lived to index.
+//! Skips other people's events without decoding them. Events are too numerous and short-lived to index.
 
 use strowger_model::crm::DataSubject;
 use strowger_model::ids::CustomerId;
@@ -6,7 +6,7 @@ use strowger_model::number::DIGITS_MIN;
 
 use super::terms::last_digits;
 
-/// What an encoded event must contain to mention a person.
+/// The substrings that an encoded event must contain to mention a subject.
 pub(super) struct EventFilter<'a> {
     /// The last digits of each number.
     endings: Vec<String>,

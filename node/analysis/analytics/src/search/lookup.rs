@@ -14,7 +14,7 @@ use crate::Analytics;
 
 /// How long a search waits for the latest writes to be indexed.
 const CATCH_UP: Duration = Duration::from_secs(2);
-/// The same during a backfill, which only a small store finishes in time.
+/// The wait during a backfill, which only a small store finishes in time.
 const CATCH_UP_BACKFILL: Duration = Duration::from_millis(100);
 
 /// A snapshot of the index, taken at the first lookup, with every write that the node had applied by then.
@@ -31,7 +31,7 @@ impl<'a> SearchIndex<'a> {
         Self { analytics: Some(analytics), ..Self::default() }
     }
 
-    /// The index in a complete copy.
+    /// The index in a complete replica.
     pub fn from_connection(db: Rc<Connection>) -> Self {
         Self { snapshot: OnceCell::from(Some(db)), ..Self::default() }
     }
@@ -83,7 +83,7 @@ impl<'a> SearchIndex<'a> {
         Some(names)
     }
 
-    /// The rows with any of those.
+    /// Matches the rows with any of the names that [`Self::names`] selects.
     pub fn named(&self, field: Field, is_selected: impl Fn(&str) -> bool) -> Query {
         self.names(field, is_selected).map_or(Query::Everything, |names| Query::one_of(field, names))
     }

@@ -4,7 +4,7 @@ use rusqlite::{Connection, Result};
 
 use super::store::COLLECTIONS;
 
-/// Pages that one step writes, for which the feed waits.
+/// Pages written per merge step, during which the feed is blocked.
 const STEP_PAGES: i32 = 500;
 
 /// A merge of all segments, which covers the deletions before its first step.
@@ -63,7 +63,7 @@ mod tests {
             document.add_text(Zone::Text, text);
             Collection::Calls.replace(&db, id, Some(&document))
         };
-        // Terms are prefix-compressed, so only the end of a word is stored for certain.
+        // Terms are prefix-compressed, so only a word's suffix is certain to be stored verbatim.
         let has = |end: &str| String::from_utf8_lossy(&std::fs::read(&path).expect("the file")).contains(end);
         for (id, word) in [(1, "acornfeather"), (2, "zinniaflower")] {
             put(id, word)?;

@@ -129,7 +129,7 @@ pub(super) fn keys(db: &Connection, table: Table, query: &Query, limit: usize) -
         .collect()
 }
 
-/// The key of a contact ends in its inverted time and id.
+/// The keys of the newest matching contacts. A contact's key ends in its inverted time and id.
 pub(super) fn contacts(db: &Connection, query: &Query, before: u128, limit: u16) -> Result<Vec<Vec<u8>>> {
     let Some(expression) = within(Table::Interaction, query) else {
         return Ok(Vec::new());

@@ -18,7 +18,7 @@ use super::lookup::SearchIndex;
 use super::subjects::{self, TABLES, audit_words, call_link, link};
 use super::terms::{Field, Query};
 
-/// Parents in one lookup. FTS5 compares all operands of an OR for each result.
+/// Parents per lookup. FTS5 compares all operands of an OR for each result.
 const LINKS_AT_ONCE: usize = 100;
 
 type Candidates = BTreeMap<Table, BTreeSet<Vec<u8>>>;

@@ -138,7 +138,7 @@ fn mentions(value: &[u8]) -> Document {
     document.into_inner()
 }
 
-/// What custom erasures look at besides the subject and the texts.
+/// Indexes the fields that custom erasures inspect besides the subject and the texts.
 fn add_custom(document: &mut Document, rows: &dyn RowsRead, row: &dyn Any) {
     if let Some(row) = row.downcast_ref::<RecordingRow>() {
         document.add(Field::Parent, call_link(row.call));
@@ -165,7 +165,7 @@ fn add_custom(document: &mut Document, rows: &dyn RowsRead, row: &dyn Any) {
     }
 }
 
-/// These rows have one document for both purposes.
+/// These rows share one document for erasure and full-text search.
 fn add_searchable(document: &mut Document, row: &dyn Any) {
     if let Some(row) = row.downcast_ref::<CdrRow>() {
         document.add_call(row);

@@ -8,15 +8,15 @@ use strowger_model::transcript::text::{Phrase, normalise};
 
 /// The length of the n-grams of digits, which is also how many digits a masked number shows.
 pub const GRAM: usize = 4;
-/// Longer words are indexed by their beginning.
+/// Longer words are indexed by their prefix.
 const WORD_BYTES: usize = 48;
-/// The most separators between the groups of one number, as in `030 / 1234`.
+/// Maximum separators between the digit groups of one number, as in `030 / 1234`.
 const SEPARATORS_MAX: usize = 3;
 
-/// The most pairs that a query lists for two attributes.
+/// Maximum pairs in a query for two attributes.
 const PAIRS_MAX: usize = 64;
-/// Attributes with few values, which calls also have in pairs. Intersecting two common terms takes time in proportion
-/// to the history, even if no call has both.
+/// Low-cardinality attributes, which are also indexed in pairs for calls. Intersecting two common terms takes time
+/// proportional to the history, even if no call has both.
 const PAIRED: [Field; 8] = [
     Field::Abandoned,
     Field::Agent,
@@ -192,7 +192,7 @@ impl Query {
         Self::term(attribute(field, value.as_ref()))
     }
 
-    /// The same for an optional filter.
+    /// Like [`Self::is`], for an optional filter.
     pub fn filter(field: Field, value: Option<impl ToString>) -> Self {
         value.map_or(Self::Everything, |value| Self::is(field, value.to_string()))
     }
@@ -323,7 +323,7 @@ pub(super) fn hash<'b>(bytes: impl IntoIterator<Item = &'b u8>) -> u64 {
 struct Attribute(u64);
 
 impl Attribute {
-    /// The term of both, in either order.
+    /// The pair term, independent of order.
     fn and(self, other: Self) -> Self {
         let sorted = [self.0.min(other.0), self.0.max(other.0)].map(u64::to_be_bytes);
         Self(hash(sorted.as_flattened()))

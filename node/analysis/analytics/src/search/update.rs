@@ -16,14 +16,14 @@ use super::subjects::{self, call_link};
 use super::terms::{Document, Field, Query};
 use crate::feed::Change;
 
-/// Raise it with any change of the terms, including the order of [`Field`]. The index is then rebuilt.
+/// Increment on any change to the terms, including the order of [`Field`]. The index is then rebuilt.
 const VERSION: u32 = 5;
 
 pub(crate) fn schema() -> String {
     format!("/* terms {VERSION} of {:?} */ {}", sources(), store::schema())
 }
 
-/// The tables that it follows. All searchable text is personal data.
+/// The indexed source tables. All searchable text is personal data.
 pub(crate) fn sources() -> &'static [Table] {
     static SOURCES: LazyLock<Vec<Table>> = LazyLock::new(|| subjects::TABLES.iter().map(|one| one.table).collect());
     &SOURCES
@@ -43,7 +43,7 @@ pub(crate) fn update(
     }
     update_subjects(db, rows, table, changes)?;
     let leading_ids = changes.iter().filter_map(|(key, _)| key.first_chunk().copied().map(u64::from_be_bytes));
-    // FTS5 starts a new segment whenever a rowid falls, so ids are sorted.
+    // FTS5 starts a new segment whenever a rowid decreases, so ids are sorted.
     match table {
         Table::Conversation | Table::ConversationMessage => update_conversations(db, rows, leading_ids.collect()),
         Table::ClosedConversation => update_conversations(db, rows, leading_ids.map(|key| !key).collect()),

@@ -1,4 +1,4 @@
-//! The files of the SQLite copy.
+//! The files of the SQLite replica.
 //!
 //! Only SQLite may open the database while it is in use: closing any other descriptor would release its POSIX locks.
 
@@ -11,7 +11,7 @@ use rusqlite::{Connection, OpenFlags};
 
 use crate::feed::{CopyError, limits};
 
-/// Differs after another program has changed, replaced or deleted a file.
+/// Detects whether another process has changed, replaced or deleted a file.
 #[derive(Default, PartialEq, Eq)]
 pub(super) struct Stamp {
     inodes: [Option<u64>; 3],
@@ -67,7 +67,7 @@ impl Files {
 
     /// Creates an empty, private file.
     pub fn create(&self, path: &Path) -> io::Result<()> {
-        // Not recursive, so that a data directory that was removed stays so.
+        // Not recursive, so that a removed data directory is not recreated.
         if !self.directory.is_dir() {
             DirBuilder::new().mode(0o700).create(&self.directory)?;
         }

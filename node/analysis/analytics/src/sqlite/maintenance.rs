@@ -1,4 +1,4 @@
-//! Removes the remains of deleted rows from the file, and looks for corruption. The feed continues meanwhile.
+//! Purges remnants of deleted rows from the file, and checks for corruption. The feed continues meanwhile.
 
 use std::fs::File;
 use std::io;
@@ -10,7 +10,7 @@ use crate::feed::{CopyError, limits};
 use crate::search;
 
 impl SqliteCopy {
-    /// Leaves nothing on disk of the rows that were deleted up to the applied entry `upto`.
+    /// Removes all on-disk traces of the rows deleted up to the applied entry `upto`.
     pub fn purge(&self, upto: u64) -> Result<(), CopyError> {
         let mut purged = self.purged.lock();
         if *purged < upto {

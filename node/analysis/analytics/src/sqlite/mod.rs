@@ -1,7 +1,8 @@
-//! The embedded copy: one SQLite file per node, which is discarded and backfilled whenever it is in doubt.
+//! The embedded replica: one SQLite file per node, which is discarded and backfilled whenever its integrity is in
+//! doubt.
 //!
-//! The background job and any reader that needs recent changes take turns at the writer's lock, so
-//! all methods block, and must not be called while the state is locked.
+//! The background job and any reader that needs recent changes share the writer's lock, so all methods block, and must
+//! not be called while the state is locked.
 
 mod files;
 mod maintenance;
@@ -26,7 +27,7 @@ use self::sink::SqliteSink;
 use crate::feed::{self, Batch, Checkpoint, CopyError, Progress, limits};
 use crate::health::Health;
 
-/// Builds a complete copy of `rows` in memory.
+/// Builds a complete in-memory replica of `rows`.
 pub fn backfill(rows: &dyn RowsRead, site: &Site) -> Result<Connection, CopyError> {
     let (mut db, mut checkpoint) = (Connection::open_in_memory()?, Checkpoint::default());
     let transaction = db.transaction()?;
@@ -45,22 +46,22 @@ pub(crate) struct SqliteCopy {
     /// The cluster and the hash of the schema.
     identity: OnceLock<String>,
     writer: FairMutex<Option<Writer>>,
-    /// Keeps a reader from opening one file and the WAL of its successor.
+    /// Prevents a reader from opening one file together with the WAL of its replacement.
     replacing: RwLock<()>,
-    /// The log index of the last purge. Locked during one, since it outlives a cancelled job.
+    /// The log index of the last purge. The lock is held during a purge, which outlives a cancelled job.
     purged: Mutex<u64>,
     pub health: Mutex<Health>,
 }
 
 struct Writer {
     db: Connection,
-    /// It may be ahead of the stored one, by entries that changed no source row.
+    /// May be ahead of the stored checkpoint, by entries that changed no source row.
     checkpoint: Checkpoint,
     stamp: Stamp,
 }
 
 impl SqliteCopy {
-    /// Touches no file.
+    /// Performs no I/O; the file is opened on first use.
     pub fn new(cluster: Cluster, state: SharedState) -> Self {
         Self {
             files: Files::new(cluster.data_dir()),
@@ -162,7 +163,7 @@ impl SqliteCopy {
         Ok(writer.checkpoint.progress(index))
     }
 
-    /// The writer of a file that the journal can continue, which may be a new one.
+    /// Opens the existing file if the journal can resume from its checkpoint, or else creates a new one.
     fn open<'s>(&self, slot: &'s mut Option<Writer>, view: &JournalView<'_>) -> Result<&'s mut Writer, CopyError> {
         let existed = self.files.database.exists();
         if slot.is_none() && existed {
@@ -195,7 +196,7 @@ impl SqliteCopy {
         Ok(slot.insert(Writer { db, checkpoint, stamp }))
     }
 
-    /// The writer's cache would hide what another program has done to the files.
+    /// The writer's cache would hide external modifications of the files.
     fn discard_if_touched(&self, slot: &mut Option<Writer>) -> Result<(), CopyError> {
         if slot.as_ref().is_none_or(|writer| writer.stamp == self.files.stamp()) {
             return Ok(());
@@ -219,7 +220,7 @@ impl SqliteCopy {
     }
 }
 
-/// Does nothing while a reader needs the WAL.
+/// Checkpoints and truncates the WAL. A no-op while a reader pins it.
 fn truncate_wal(db: &Connection) -> rusqlite::Result<()> {
     db.query_row("PRAGMA wal_checkpoint(TRUNCATE)", (), |_| Ok(()))
 }

@@ -31,7 +31,7 @@ pub(super) fn save(db: &Connection, checkpoint: &Checkpoint) -> rusqlite::Result
         .map(drop)
 }
 
-/// `None` if the file is empty, or is of another cluster or schema.
+/// `None` if the file is empty, or belongs to another cluster or schema.
 pub(super) fn load(db: &Connection, identity: &str) -> rusqlite::Result<Option<Checkpoint>> {
     let exists = "SELECT count(*) FROM pragma_table_info('_feed') WHERE name = 'checkpoint'";
     if !db.query_row(exists, (), |row| row.get::<_, bool>(0))? {

@@ -29,7 +29,7 @@ pub struct ChannelBilling<'a> {
 }
 
 impl ChannelBilling<'_> {
-    /// Adds it to a statement, each interval at the prices in force at its end.
+    /// Adds the month to a statement, pricing each interval at the rates in force at its end.
     pub fn add_to(&self, sums: &mut StatementBuilder) {
         let owner = self.tenures.as_queue_owner(Some(self.client));
         let moved = self.tenures.queue_owners.iter();
@@ -69,7 +69,8 @@ impl ChannelBilling<'_> {
                     take(part, prices);
                 }
             };
-            // Moves below feature level 3 left no shares, so the site versions of that time divide the first one.
+            // Moves below feature level 3 left no per-client counters, so the first owner's are split by the site
+            // versions of that time.
             let is_first = share.number == Some(0);
             let earlier = begun.rfind(|terms| terms.version < share.owners.since_version);
             if earlier.map_or(is_first, |terms| terms.client.queues.contains(queue)) {

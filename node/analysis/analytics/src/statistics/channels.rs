@@ -81,7 +81,7 @@ pub(super) fn waiting(state: &State, group: &Group, now: TimeMs) -> Vec<(TimeMs,
         let visit = row.queue_entry().filter(|_| row.is_in_line() && row.queue == *queue && row.medium() == *medium)?;
         let spec = state.site(&group.tenant)?.accounts.get(&row.account);
         let target_ms = spec.map_or_else(|| AccountSpec::new(*medium).sl_ms, |spec| spec.sl_ms);
-        // A revisit was not counted as offered, so the service level must not deduct it.
+        // A requeued conversation was not counted as offered again, so the service level must not deduct it.
         let is_undecided = !row.counts.is_revisit && now.since(visit.entered_at) <= target_ms;
         let one = Waiting { all: 1, in_time: u64::from(is_undecided), returned: u64::from(row.counts.is_revisit) };
         Some((visit.entered_at, one))
@@ -174,7 +174,7 @@ impl BoardSource {
     }
 }
 
-/// Reads a range that the calendar bounds, so the query limit does not apply.
+/// Scans a calendar-bounded range, so the query limit does not apply.
 pub(super) fn for_each_row<T: serde::de::DeserializeOwned>(
     rows: &dyn RowsRead,
     of: (Table, &TenantId, &Subject),

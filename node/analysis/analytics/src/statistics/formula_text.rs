@@ -1,11 +1,11 @@
-//! The formula of a service level in words, as reports print it beside the number: companies divide by
-//! different callers, and a manager believes the figure that is known in the house.
+//! Describes a service level formula for reports to print beside the value, since companies use different denominators
+//! and managers assume their own.
 
 use strowger_model::statistics::tally::Formula;
 
 use super::Rule;
 
-/// Whole or broken seconds.
+/// Formats as seconds, with a fraction only if needed.
 fn seconds(ms: u64) -> String {
     match ms % 1_000 {
         0 => format!("{} s", ms / 1_000),
@@ -13,7 +13,7 @@ fn seconds(ms: u64) -> String {
     }
 }
 
-/// Says which callers are divided by which.
+/// Describes the numerator and denominator.
 pub(super) fn service_level(rule: Rule) -> String {
     let within = rule
         .target_ms

@@ -1,25 +1,24 @@
-//! The limits of this crate, each with its reason, beside those that the daemon shares.
+//! Limits specific to this crate, in addition to those shared across the daemon.
 
 use std::time::Duration;
 
 pub use strowger_platform::limits::*;
 
-/// Minutes of the trend on the board. The console has no room for more.
+/// Minutes in the dashboard trend chart. The console has no room for more.
 pub const TREND_MINUTES: usize = 30;
 
-/// If the time of the log is so far behind, this node still catches up, ms. In a quiet exchange the log
-/// grows every minute.
+/// A node whose log time lags by this much is still catching up. An idle cluster appends an entry every minute.
 pub const LOG_TIME_LATE_MS: u64 = 150_000;
 
-/// How long after a change of the state its rows can surely be read.
+/// Delay after a state change until its rows are safely readable.
 pub const ROWS_SETTLE: Duration = Duration::from_millis(50);
 
-/// How often the counts of the past are read again because something was counted meanwhile. In a queue
-/// that never rests, the figures of the day may then be off by one.
+/// Attempts to read a queue's history without a concurrent counter update. On a constantly busy queue, the daily totals
+/// may then be off by one.
 pub const PAST_TRIES: usize = 5;
 
-/// Stored quarters of an hour that one response may read; a wider range is refused. It covers a day of 3,000 agents.
+/// Stored 15-minute intervals that one query may read; a wider range is refused. Covers one day of 3,000 agents.
 pub const QUARTERS_READ_MAX: usize = 320_000;
 
-/// Stored quarters read at a time.
+/// Stored intervals read per page.
 pub const QUARTERS_PER_READ: usize = 1_024;

@@ -1,9 +1,7 @@
-//! Queue and agent statistics: the one place where counts are summed up, live and by
-//! intervals, for the console, the commands, the metrics and reports.
+//! Aggregates queue and agent statistics, live and by interval, for the console, CLI, metrics and reports.
 //!
-//! The figures of queues and agents are stored; those of a team or tenant are sums made here.
-//! Hours, days and months are sums of quarters of an hour in the tenant's time zone, which the
-//! log does not know.
+//! Queue and agent counters are stored; team and tenant totals are computed here. Hours, days and months are sums of
+//! 15-minute intervals in the tenant's time zone, which the log does not know.
 
 pub mod billing;
 pub mod channels;
@@ -44,9 +42,9 @@ use self::visibility::{HiddenStatistics, Unrestricted, Visibility};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Rule {
     formula: Formula,
-    /// `None` if queues with different targets are added up.
+    /// `None` when aggregating queues with different targets.
     target_ms: Option<u64>,
-    /// Callers who give up sooner do not count in SL-C. `None` if that differs.
+    /// Short-abandon threshold: earlier abandons are excluded from SL-C. `None` if it differs between queues.
     short_ms: Option<u64>,
 }
 
@@ -60,13 +58,13 @@ impl Rule {
         }
     }
 
-    /// The rule of all queues of a site, where they agree.
+    /// The settings common to all queues of a site.
     fn shared(site: Option<&Site>) -> Self {
         let queues = site.into_iter().flat_map(|site| site.queues.keys());
         Self::of_several(site, queues)
     }
 
-    /// The rule of several queues, where they agree.
+    /// The settings common to the given queues.
     fn of_several<'q>(site: Option<&Site>, queues: impl Iterator<Item = &'q QueueName>) -> Self {
         let rules = queues.map(|queue| Self::of(site, queue));
         let shared = rules.reduce(|shared, next| Self {
@@ -78,12 +76,12 @@ impl Rule {
     }
 }
 
-/// One line of figures: the sum of its subjects.
+/// One output row, aggregated over its subjects.
 struct Group {
     tenant: TenantId,
     name: String,
     rule: Rule,
-    /// The subjects, and whether only what no queue counts is added.
+    /// Each subject, and whether to add only the counters that queues do not already cover.
     parts: Vec<(Subject, bool)>,
 }
 
@@ -97,7 +95,8 @@ impl Group {
         Self::single(tenant, agent.as_str(), rule, Subject::Agent(agent.clone()))
     }
 
-    /// The share to which the reader, or the client that this group is, limits one of its subjects.
+    /// The per-client counters that a subject is restricted to: the reader's, or else those of the client this group
+    /// represents.
     fn share(&self, state: &State, subject: &Subject, reader: &dyn Visibility) -> Option<ClientShare> {
         reader.client_share(subject).or_else(|| {
             let (Subject::Client(client), _) = self.parts.last()? else {
@@ -108,14 +107,13 @@ impl Group {
     }
 }
 
-/// Everything that has figures of this kind, each with its tenant. Queues and agents that the site has no more
-/// are among them.
+/// The tenant and name of every group of this kind, including queues and agents removed from the site.
 pub fn subjects(state: &State, of: StatsGrouping) -> Vec<(TenantId, String)> {
     let groups = groups(state, of).into_iter();
     groups.map(|group| (group.tenant, group.name)).collect()
 }
 
-/// The lines for `of`, ordered by name.
+/// The groups of a grouping, ordered by name.
 fn groups(state: &State, of: StatsGrouping) -> Vec<Group> {
     match of {
         StatsGrouping::Queue => queues(state),
@@ -140,7 +138,7 @@ fn queues(state: &State) -> Vec<Group> {
     known.collect()
 }
 
-/// Agents of the sites, and agents that have figures.
+/// Configured agents, plus any others with stored statistics.
 fn agent_keys(state: &State) -> std::collections::BTreeSet<(TenantId, AgentId)> {
     let counted = state.figures.keys().filter_map(|(tenant, subject)| {
         let Subject::Agent(agent) = subject else {
@@ -156,7 +154,7 @@ fn agents(state: &State) -> Vec<Group> {
     keys.map(|(tenant, agent)| Group::of_agent(state, &tenant, &agent)).collect()
 }
 
-/// Teams with their present members. Agents without a team are left out.
+/// Teams by current membership. Agents without a team are omitted.
 fn teams(state: &State) -> Vec<Group> {
     let mut teams: BTreeMap<(TenantId, String), Vec<(Subject, bool)>> = BTreeMap::new();
     for (tenant, agent) in agent_keys(state) {
@@ -176,7 +174,8 @@ fn teams(state: &State) -> Vec<Group> {
     teams.into_iter().map(group).collect()
 }
 
-/// A client's calls are those of its present and former queues while it owned them. Its agents may serve others too.
+/// A client's calls are those of its current and former queues while it owned them. Its agents may serve other clients
+/// too.
 fn clients(state: &State) -> Vec<Group> {
     let sites = state.sites.iter();
     let all = sites.flat_map(|(tenant, row)| {
@@ -205,7 +204,7 @@ fn clients(state: &State) -> Vec<Group> {
     all.map(group).collect()
 }
 
-/// Tiers that have figures, each with its own goal.
+/// Tiers with stored statistics, each with its own target.
 fn tiers(state: &State) -> Vec<Group> {
     let known = state.figures.keys().filter_map(|(tenant, subject)| {
         let Subject::Tier(tier) = subject else {
@@ -251,7 +250,7 @@ fn tenants(state: &State) -> Vec<Group> {
     tenants.into_iter().map(group).collect()
 }
 
-/// The counts of a subject up to `now`, including the present state of an agent.
+/// A subject's counters up to `now`, including time in an agent's current state.
 fn live_tally(state: &State, tenant: &TenantId, subject: &Subject, now: TimeMs) -> StatsCounters {
     let row = state.figures.get(&(tenant.clone(), subject.clone()));
     let mut tally = row.map(|row| row.tally.clone()).unwrap_or_default();
@@ -261,8 +260,7 @@ fn live_tally(state: &State, tenant: &TenantId, subject: &Subject, now: TimeMs) 
     tally
 }
 
-/// The time that an agent has spent in the present state, by quarters of an hour. It is not
-/// stored yet.
+/// Time spent in an agent's current state, per 15-minute interval. It is not stored yet.
 fn running(state: &State, tenant: &TenantId, subject: &Subject, now: TimeMs) -> Vec<(TimeMs, StatsCounters)> {
     let Subject::Agent(agent) = subject else {
         return Vec::new();
@@ -271,12 +269,12 @@ fn running(state: &State, tenant: &TenantId, subject: &Subject, now: TimeMs) -> 
     agent.map_or_else(Vec::new, |agent| count::uncounted_time(agent, now))
 }
 
-/// Live figures.
+/// Live statistics.
 pub fn live(state: &State, of: StatsGrouping, now: TimeMs) -> Vec<CallStats> {
     live_for(state, of, now, &Unrestricted)
 }
 
-/// The same without what is hidden from a reader.
+/// Like [`live`], restricted to what `reader` may see.
 pub fn live_for(state: &State, of: StatsGrouping, now: TimeMs, reader: &dyn Visibility) -> Vec<CallStats> {
     let groups = groups(state, of).into_iter();
     groups
@@ -295,7 +293,7 @@ pub fn live_for(state: &State, of: StatsGrouping, now: TimeMs, reader: &dyn Visi
         .collect()
 }
 
-/// When those callers of a queue arrived who wait and can still be answered within its target.
+/// Arrival times of the waiting callers who can still be answered within the queue's target.
 fn in_time(state: &State, queue: &(TenantId, QueueName), now: TimeMs) -> Vec<TimeMs> {
     let site = state.site(&queue.0);
     let Some(spec) = site.and_then(|site| site.queues.get(&queue.1)) else {
@@ -309,9 +307,9 @@ fn in_time(state: &State, queue: &(TenantId, QueueName), now: TimeMs) -> Vec<Tim
 #[derive(Clone, Copy, Default)]
 struct Waiting {
     all: u64,
-    /// Those of them who can still be answered within the target.
+    /// Can still be answered within the target.
     in_time: u64,
-    /// Those of them that have returned to the queue, and are not offered again.
+    /// Requeued, and so not counted as offered again.
     returned: u64,
 }
 
@@ -355,7 +353,7 @@ fn sum(state: &State, group: &Group, now: TimeMs, reader: &dyn Visibility) -> (S
     (sum, waiting)
 }
 
-/// Live figures of all tenants together, of the queues and agents that `counts` names.
+/// Live totals across all tenants, for the queues and agents that `include` selects.
 pub fn total(state: &State, now: TimeMs, reader: &dyn Visibility, counts: impl Fn(&Subject) -> bool) -> CallStats {
     let mut sum_all = StatsCounters::default();
     let mut waiting_all = Waiting::default();
@@ -377,7 +375,7 @@ pub fn total(state: &State, now: TimeMs, reader: &dyn Visibility, counts: impl F
     figures
 }
 
-/// Counts as figures of the interface, without a name.
+/// Converts counters to API statistics, leaving the name unset.
 fn shown(tally: &StatsCounters, waiting: Waiting, rule: Rule) -> CallStats {
     let offered = tally.departures() + waiting.all - waiting.returned;
     let judged = offered.saturating_sub(waiting.in_time);
@@ -444,41 +442,40 @@ fn shown(tally: &StatsCounters, waiting: Waiting, rule: Rule) -> CallStats {
     }
 }
 
-/// The intervals that are asked for.
+/// An interval statistics query.
 #[derive(Clone, Debug)]
 pub struct IntervalSelection {
-    /// Their subjects.
+    /// The grouping.
     pub of: StatsGrouping,
-    /// Only this one.
+    /// Filters by group name.
     pub name: Option<String>,
-    /// Their length.
+    /// The interval length.
     pub by: StatsInterval,
-    /// From the interval that contains this time.
+    /// Starts with the interval that contains this time.
     pub from: TimeMs,
-    /// Up to this time, without it.
+    /// Exclusive end.
     pub to: TimeMs,
 }
 
-/// One line of figures, with all that is needed to read its intervals after the state is
-/// unlocked.
+/// A snapshot of one group, with everything needed to read its intervals after the state lock is released.
 pub struct StatsSource {
     hidden: BTreeMap<Subject, HiddenStatistics>,
     shares: BTreeMap<Subject, ClientShare>,
     group: Group,
-    /// The subjects that have the outcomes of the calls.
+    /// The subjects to read call outcomes from.
     outcomes_of: Vec<Subject>,
     /// Quality scores; see [`quality::with_scores`].
     grades: Vec<(TimeMs, strowger_model::quality::scorecard::Grade)>,
     zone: TimeZone,
     running: Vec<(TimeMs, StatsCounters)>,
-    /// When those callers arrived who wait and can still be answered within the target.
+    /// Arrival times of the waiting callers who can still be answered within the target.
     in_time: Vec<TimeMs>,
-    /// When those callers arrived who wait.
+    /// Arrival times of all waiting callers.
     waiting: Vec<TimeMs>,
 }
 
 impl StatsSource {
-    /// Leaves out what is hidden from a reader.
+    /// Excludes data hidden from `reader`.
     pub fn restrict(&mut self, reader: &dyn Visibility) {
         for (subject, _) in &self.group.parts {
             if let Some(hidden) = reader.hidden_in_share(subject) {
@@ -488,7 +485,7 @@ impl StatsSource {
         }
     }
 
-    /// The part of a stored interval that the reader gets.
+    /// The part of a stored interval that is visible to the reader.
     fn visible<T: Counters>(&self, rows: &dyn RowsRead, subject: &Subject, quarter: TimeMs, total: T) -> Option<T> {
         match self.shares.get(subject) {
             _ if self.hides(subject, quarter) => None,
@@ -513,7 +510,7 @@ impl StatsSource {
     }
 }
 
-/// The part of the state that intervals need. It is cheap, since it is read under the lock.
+/// Snapshots the state needed for an interval query. Must stay cheap, since it runs under the state lock.
 pub fn sources(state: &State, wanted: &IntervalSelection, now: TimeMs, reader: &dyn Visibility) -> Vec<StatsSource> {
     let mut zones: BTreeMap<TenantId, TimeZone> = BTreeMap::new();
     let groups = groups(state, wanted.of).into_iter();
@@ -527,7 +524,7 @@ pub fn sources(state: &State, wanted: &IntervalSelection, now: TimeMs, reader: &
         .collect()
 }
 
-/// The source of the sum of several queues.
+/// A source that aggregates several queues.
 pub fn source_of_queues(
     state: &State,
     site: &Site,
@@ -538,7 +535,7 @@ pub fn source_of_queues(
     let group = Group {
         tenant: site.tenant.clone(),
         name: String::new(),
-        // A removed queue has no rule to disagree with.
+        // Removed queues have no settings, so they must not affect the common rule.
         rule: Rule::of_several(Some(site), queues.iter().filter(|queue| site.queues.contains_key(*queue))),
         parts: queues.iter().map(|queue| (Subject::Queue(queue.clone()), false)).collect(),
     };
@@ -591,7 +588,7 @@ fn source(
     source
 }
 
-/// The source of one agent, without a look at the others, and without the outcomes of the calls.
+/// The source for one agent, without call outcomes. Avoids iterating over the other agents.
 pub fn source_of_agent(state: &State, agent: &AgentRow, now: TimeMs) -> StatsSource {
     let (tenant, subject) = (agent.tenant.clone(), Subject::Agent(agent.id.clone()));
     StatsSource {
@@ -613,12 +610,12 @@ pub fn tenant_zone(state: &State, tenant: &TenantId) -> TimeZone {
     zone.unwrap_or(TimeZone::UTC)
 }
 
-/// One response would have to read too many quarters of an hour.
+/// The query would read too many 15-minute intervals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the query covers more than {} 15-minute intervals", limits::QUARTERS_READ_MAX)]
 pub struct TooManyIntervals;
 
-/// The figures of each interval in which something was counted, by group and time.
+/// Statistics for each non-empty interval, ordered by group and time.
 pub fn intervals(
     rows: &dyn RowsRead,
     sources: Vec<StatsSource>,
@@ -631,7 +628,7 @@ pub fn intervals(
         let begin = period_bounds(wanted.from, wanted.by, &source.zone).0;
         let is_whole = wanted.by == StatsInterval::Whole;
         if is_whole {
-            // It has a line even if nothing was counted.
+            // The whole-period row is returned even if it is empty.
             sums.insert((begin, wanted.to), StatsCounters::default());
         }
         let bounds_of = cached_bounds(wanted.by, &source.zone);
@@ -664,7 +661,7 @@ pub fn intervals(
         let mut ended = outcomes::read(rows, &source, quarters, &mut outcomes_left, interval)?;
         let scores = quality::by_interval(&source, interval);
         for interval in ended.keys().chain(scores.keys()) {
-            // The agent may have talked in an earlier interval than the one in which the call ended.
+            // A call can end in an interval in which the agent has no other counters.
             sums.entry(*interval).or_default();
         }
         for ((from, to), tally) in sums {
@@ -700,10 +697,10 @@ pub fn intervals(
     Ok(list)
 }
 
-/// Reads the stored quarters of a subject in a table, at most `left`.
+/// Visits a subject's stored 15-minute intervals, charging each to `budget`.
 ///
 /// # Errors
-/// There are more.
+/// The budget is exhausted.
 pub fn scan<T: DeserializeOwned>(
     rows: &dyn RowsRead,
     (table, tenant, subject): (Table, &TenantId, &Subject),
@@ -732,7 +729,7 @@ pub fn scan<T: DeserializeOwned>(
     }
 }
 
-/// [`bounds`] for times in order, with one calendar lookup per day or month.
+/// [`period_bounds`] for ascending times, with one calendar lookup per day or month.
 fn cached_bounds(by: StatsInterval, zone: &TimeZone) -> impl Fn(TimeMs) -> (TimeMs, TimeMs) {
     let last = std::cell::Cell::new((TimeMs(0), TimeMs(0)));
     move |at| {
@@ -745,7 +742,7 @@ fn cached_bounds(by: StatsInterval, zone: &TimeZone) -> impl Fn(TimeMs) -> (Time
     }
 }
 
-/// Beginning and end of the interval that contains `at`.
+/// Start and end of the interval that contains `at`.
 pub fn period_bounds(at: TimeMs, by: StatsInterval, zone: &TimeZone) -> (TimeMs, TimeMs) {
     let quarter = quarter_of(at);
     let local = || {
@@ -755,7 +752,7 @@ pub fn period_bounds(at: TimeMs, by: StatsInterval, zone: &TimeZone) -> (TimeMs,
     let ms = |zoned: &Zoned| TimeMs(u64::try_from(zoned.timestamp().as_millisecond()).unwrap_or(0));
     let found = match by {
         StatsInterval::Quarter | StatsInterval::Whole => None,
-        // Go back by minutes, so that the hour that the clock shows twice counts as two.
+        // Subtract the minutes, so that the hour repeated at the end of DST counts as two intervals.
         StatsInterval::Hour => {
             let past = u64::try_from(local().minute()).unwrap_or(0) * 60_000;
             let begin = TimeMs(quarter.0.saturating_sub(past));
@@ -763,8 +760,7 @@ pub fn period_bounds(at: TimeMs, by: StatsInterval, zone: &TimeZone) -> (TimeMs,
         }
         StatsInterval::Day => {
             let begin = local().start_of_day().ok();
-            // Go on by one day, whatever the clock does, and then back to the beginning of that
-            // day.
+            // Add a calendar day and truncate, since DST changes the length of a day.
             let next = |begin: &Zoned| {
                 let day = begin.checked_add(jiff::Span::new().days(1)).ok()?;
                 day.start_of_day().ok()
@@ -788,13 +784,13 @@ pub fn day_start(at: TimeMs, zone: &TimeZone) -> TimeMs {
     period_bounds(at, StatsInterval::Day, zone).0
 }
 
-/// A time by the clock of a time zone, in a form such as `%Y-%m-%d`.
+/// Formats a time in `zone` with a `strftime` pattern such as `%Y-%m-%d`.
 pub fn format_time(at: TimeMs, zone: &TimeZone, form: &str) -> String {
     let stamp = at.timestamp().unwrap_or(Timestamp::MAX);
     stamp.to_zoned(zone.clone()).strftime(form).to_string()
 }
 
-/// How a service level with this target is counted, in words.
+/// Describes the service level formula for this target.
 pub fn describe_service_level(formula: Formula, target_ms: u64) -> String {
     formula_text::service_level(Rule { formula, target_ms: Some(target_ms), short_ms: None })
 }
@@ -808,8 +804,7 @@ pub fn parse_relative_time(text: &str, now: TimeMs, zone: &TimeZone) -> Option<T
     }
 }
 
-/// A time as requested: RFC 3339, or in the time zone, a day such as `2026-11-22` or a time such as
-/// `2026-11-22T09:00` or `2026-11-22 09:00`.
+/// Parses RFC 3339, or a local date or time in `zone`: `2026-11-22`, `2026-11-22T09:00` or `2026-11-22 09:00`.
 pub fn parse_time(text: &str, zone: &TimeZone) -> Option<TimeMs> {
     let stamp = text.parse::<Timestamp>().ok().or_else(|| {
         let local = text.parse::<jiff::civil::DateTime>().ok()?;

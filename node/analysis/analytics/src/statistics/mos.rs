@@ -1,26 +1,26 @@
-//! How many stretches of sound had which score.
+//! Histogram of MOS scores.
 
 use strowger_model::call::quality::QualityInterval;
 
-/// The upper bounds of the classes in which scores are counted, in hundredths; the last class has none.
+/// Bucket upper bounds, in hundredths of a MOS point. The last bucket is unbounded.
 pub const SCORE_BOUNDS: [u16; 5] = [260, 310, 360, 400, 430];
 
-/// How many stretches of five seconds had which score, and the figures behind the scores, all added up.
+/// MOS distribution over five-second intervals, with totals of the underlying measurements.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MosHistogram {
-    /// One for each class.
+    /// Intervals per bucket.
     pub classes: [u64; SCORE_BOUNDS.len() + 1],
-    /// The scores, in hundredths.
+    /// Sum of the scores, in hundredths.
     pub sum: u64,
-    /// Packets that should have arrived.
+    /// Expected packets.
     pub packets: u64,
-    /// Those of them that did not.
+    /// Lost packets.
     pub lost: u64,
-    /// The jitter of each stretch, in microseconds.
+    /// Sum of the jitter of all intervals.
     pub jitter_us: u64,
-    /// Stretches of which the time to the far end and back is known.
+    /// Intervals with a known round-trip time.
     pub round_trips: u64,
-    /// These times, in microseconds.
+    /// Sum of the round-trip times.
     pub round_trips_us: u64,
 }
 

@@ -1,4 +1,4 @@
-//! Calls by their outcome: the sums of the first level, and the outcomes below each.
+//! Call counts by outcome, as a two-level tree.
 
 use std::collections::BTreeMap;
 
@@ -10,21 +10,21 @@ use strowger_model::time::TimeMs;
 
 use super::{Group, StatsGrouping, StatsSource, TooManyIntervals, scan};
 
-/// Beginning and end of an interval.
+/// Start and end of an interval.
 type Interval = (TimeMs, TimeMs);
 
 /// The number of calls by outcome.
 type Calls = BTreeMap<String, u64>;
 
-/// The subjects of a group whose outcomes are added up. Those of a tenant are the outcomes of its agents: each call
-/// counts for one of them, also if it came without a queue.
+/// The subjects whose outcomes a group aggregates. A tenant uses its agents, because every call counts for exactly one
+/// agent, even if it bypassed the queues.
 pub(super) fn subjects(of: StatsGrouping, group: &Group) -> Vec<Subject> {
     let all = group.parts.iter().map(|(subject, _)| subject);
     let own = all.filter(|subject| of != StatsGrouping::Tenant || matches!(subject, Subject::Agent(_)));
     own.cloned().collect()
 }
 
-/// Reads the outcomes of the calls that ended within these times, for each interval in which some did.
+/// Reads the outcomes of calls that ended in `range`, by interval. Empty intervals are omitted.
 pub(super) fn read(
     rows: &dyn RowsRead,
     source: &StatsSource,
@@ -49,7 +49,7 @@ pub(super) fn read(
     Ok(sums)
 }
 
-/// The outcomes as a tree of two levels, the most frequent first.
+/// Builds a two-level outcome tree, most frequent first.
 pub(super) fn tree(outcomes: &Calls) -> Vec<OutcomeCount> {
     let mut groups: BTreeMap<&str, OutcomeCount> = BTreeMap::new();
     for (name, calls) in outcomes {
@@ -70,7 +70,7 @@ pub(super) fn tree(outcomes: &Calls) -> Vec<OutcomeCount> {
     groups
 }
 
-/// The names stand in their order already, and stay so among those with the same number.
+/// The input is ordered by name, and the stable sort keeps that order for ties.
 fn sort(outcomes: &mut [OutcomeCount]) {
     outcomes.sort_by_key(|one| std::cmp::Reverse(one.calls));
 }
@@ -102,7 +102,7 @@ mod tests {
         assert!(tree[1].below.is_empty());
     }
 
-    /// The rows with outcomes. Nothing else was counted.
+    /// A store that holds only outcome rows.
     struct Rows(BTreeMap<Vec<u8>, Vec<u8>>);
 
     impl RowsRead for Rows {

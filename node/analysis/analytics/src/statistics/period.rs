@@ -1,4 +1,4 @@
-//! Reporting periods: whole days in the tenant's time zone, named as people name them.
+//! Parses reporting periods such as `last-week` into whole days in the tenant's time zone.
 
 use jiff::civil::Date;
 use jiff::tz::TimeZone;

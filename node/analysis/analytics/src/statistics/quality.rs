@@ -55,7 +55,7 @@ pub fn totals_by_group(
     totals.collect()
 }
 
-/// Makes [`crate::statistics::intervals`] include quality scores. Live views skip this read.
+/// Loads quality scores for [`crate::statistics::intervals`] to include. Live views skip this read.
 pub fn with_scores(rows: &dyn RowsRead, mut sources: Vec<StatsSource>, wanted: &IntervalSelection) -> Vec<StatsSource> {
     let Some(from) = sources.first().map(|first| period_bounds(wanted.from, wanted.by, &first.zone).0) else {
         return sources;

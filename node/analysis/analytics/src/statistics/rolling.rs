@@ -20,10 +20,10 @@ use crate::statistics::visibility::Visibility;
 
 pub type TenantQueue = (TenantId, QueueName);
 
-/// When those talks with callers of each queue began that still go on.
+/// Start times of the connected calls, by queue.
 pub type ActiveTalkStarts = BTreeMap<TenantQueue, Vec<TimeMs>>;
 
-/// Rolling statistics on a node's cached windows.
+/// Rolling statistics computed from a node's cached windows.
 #[derive(Clone, Default)]
 pub struct RollingStats(pub Windows);
 
@@ -49,7 +49,7 @@ impl RollingStats {
         let _turn = LOADING.lock().await;
         let missing: Vec<TenantQueue> =
             queues(&state.read()).filter(|queue| self.0.current(queue, now).is_none()).collect();
-        // The totals of a node that is catching up with the log are those of the past.
+        // A node that is catching up with the log has stale totals.
         if missing.is_empty() || now.since(state.read().meta.now) >= limits::LOG_TIME_LATE_MS {
             return;
         }
@@ -68,9 +68,9 @@ impl RollingStats {
         }
     }
 
-    /// The outcomes of the callers of these queues of a tenant, all together. `None` while the counts at the
-    /// beginning are not known, and without queues. `talks` are left out of the mean handling time: their callers
-    /// count as answered, and their length is counted when they are over.
+    /// Combined statistics for these queues of one tenant. `None` if a baseline is unknown or `queues` is empty.
+    /// `active_calls` are excluded from the average handle time: they already count as answered, but their duration is
+    /// added only when they end.
     pub fn service(
         &self,
         state: &State,
@@ -96,7 +96,7 @@ impl RollingStats {
         }
         let site = state.site(&queues.first()?.0).map(|site| &**site);
         let rule = Rule::of_several(site, queues.iter().map(|(_, name)| name));
-        // Those who still wait and can be answered in time count neither for nor against the queue.
+        // Waiting callers who are still within the target count neither for nor against the queue.
         let in_time_all = u64::try_from(in_time_all).unwrap_or(u64::MAX);
         let judged = sum.entered.saturating_sub(in_time_all);
         let gone = sum.abandoned.saturating_mul(1_000);
@@ -115,7 +115,7 @@ impl RollingStats {
 
     /// The trend chart of a queue.
     pub fn trend(&self, queue: &TenantQueue, now: TimeMs, reader: &dyn Visibility) -> BoardTrend {
-        // The chart covers half an hour, and each service level in it the half hour before.
+        // The chart covers half an hour, and each of its service levels the half hour before that point.
         let hidden = reader.hidden_statistics(&Subject::Queue(queue.1.clone()));
         if hidden.is_some_and(|hidden| hidden.reaches_past(now.before(4 * QUARTER_MS))) {
             return BoardTrend::default();
@@ -130,7 +130,7 @@ impl RollingStats {
     }
 }
 
-/// All queues of the sites in force.
+/// All queues of the active site configurations.
 pub fn queues(state: &State) -> impl Iterator<Item = TenantQueue> + '_ {
     let sites = state.sites.iter();
     sites.flat_map(|(tenant, row)| {
@@ -139,8 +139,8 @@ pub fn queues(state: &State) -> impl Iterator<Item = TenantQueue> + '_ {
     })
 }
 
-/// Reads the quarters of queues from `from` on, together with their counts now. Rows become visible a little
-/// later than the state, so a queue is read again if something was counted there meanwhile.
+/// Reads each queue's intervals since `from`, with its current totals. Rows become visible slightly later than the
+/// state, so a queue is re-read if its counters changed meanwhile.
 fn pasts(
     state: &SharedState,
     rows: &dyn RowsRead,
@@ -179,7 +179,7 @@ fn quarters_of(rows: &dyn RowsRead, queue: &TenantQueue, from: TimeMs) -> Vec<(T
     let times = (from, TimeMs(u64::MAX));
     let mut found = Vec::new();
     let mut left = limits::QUARTERS_READ_MAX;
-    // A day never has so many.
+    // One day cannot reach the limit.
     let _ = scan(rows, of, times, &mut left, |quarter, tally: StatsCounters| {
         found.push((quarter, Counters::of(&tally)));
     });
@@ -220,7 +220,7 @@ mod tests {
         let (recent, counters, now) = (RollingStats::default(), Counters::default(), TimeMs(5 * MINUTE_MS));
         let sample = Sample { at: TimeMs(MINUTE_MS), counters, gauges: None };
         recent.0.rebuild(queue(), (TimeMs(0)..now, counters), vec![sample], now);
-        // The last one was answered before the time that the figure is of.
+        // In the last case, the call was answered before the window started.
         for (began, mean_ms) in [(None, 40_000), (Some(2), 60_000), (Some(0), 40_000)] {
             let began = began.map(|minutes| TimeMs(minutes * MINUTE_MS));
             let talks = ActiveTalkStarts::from([(queue(), began.into_iter().collect())]);

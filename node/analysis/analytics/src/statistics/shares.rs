@@ -1,4 +1,4 @@
-//! Reads one client's [share](strowger_model::statistics::shares) of a queue's statistics.
+//! Reads a queue's [per-client counters](strowger_model::statistics::per_client).
 
 use serde::de::DeserializeOwned;
 use strowger_model::encoding::decode_row;
@@ -12,7 +12,7 @@ use strowger_model::time::TimeMs;
 
 use crate::statistics::visibility::{HiddenStatistics, Visibility};
 
-/// A client's share of a queue that was moved or removed.
+/// Selects one client's counters for a queue that was moved or removed.
 #[derive(Clone, Debug)]
 pub struct ClientShare {
     pub(crate) owners: QueueOwners,
@@ -37,7 +37,7 @@ impl ClientShare {
         self.number == Some(self.owners.current_share())
     }
 
-    /// The client's part of a subject's `total`. `read` returns the matching counters of a stored share.
+    /// The client's part of a subject's `total`. `read` returns the matching counters of a per-client subject.
     pub(crate) fn part_of<T: Counters>(
         &self,
         subject: &Subject,
@@ -68,7 +68,7 @@ impl ClientShare {
     }
 }
 
-/// Narrows a reader's queue statistics to one client's shares.
+/// Narrows a reader's queue statistics to one client's counters.
 pub struct ClientFilter<'a> {
     /// The reader, whose restrictions take precedence.
     pub reader: &'a dyn Visibility,

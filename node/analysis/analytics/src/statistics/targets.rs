@@ -57,7 +57,7 @@ impl TargetMeter {
         })
     }
 
-    /// Leaves out the other holders of queue names that are hidden from a reader.
+    /// Excludes the statistics of other owners of the same queue names, where hidden from `reader`.
     #[must_use]
     pub fn restricted(mut self, reader: &dyn Visibility) -> Self {
         for queue in &self.queues {

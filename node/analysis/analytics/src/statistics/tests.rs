@@ -1,4 +1,4 @@
-//! Service levels, intervals and moments, by hand.
+//! Service levels, interval bounds and time parsing, against precomputed values.
 
 use super::*;
 

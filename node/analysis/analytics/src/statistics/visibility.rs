@@ -1,4 +1,4 @@
-//! The part of a name's statistics that belongs to its other holders, and is hidden from a scoped reader.
+//! The part of a name's statistics that belongs to its other owners, and is hidden from a scoped reader.
 
 use std::ops::Range;
 
@@ -11,27 +11,27 @@ use strowger_model::time::TimeMs;
 
 use crate::statistics::shares::ClientShare;
 
-/// What a reader may not see of one subject.
+/// The part of one subject's statistics that a reader may not see.
 #[derive(Clone, Debug, Default)]
 pub struct HiddenStatistics {
-    /// The other holders' periods.
+    /// The other owners' periods.
     pub periods: Vec<Range<TimeMs>>,
     /// The ids of their calls and conversations.
     pub ids: Vec<Range<u64>>,
-    /// What was counted in them.
+    /// The counters accumulated in those periods.
     pub counted: StatsCounters,
     /// The cumulative statistics after the last of them.
     pub baseline: StatsCounters,
 }
 
 impl HiddenStatistics {
-    /// True if a hidden period overlaps the 15-minute interval that starts at `quarter`.
+    /// True if a hidden period overlaps the 15-minute interval that begins at `start`.
     pub fn hides_quarter(&self, quarter: TimeMs) -> bool {
         let end = quarter.plus(QUARTER_MS);
         self.periods.iter().any(|period| period.start < end && quarter < period.end)
     }
 
-    /// True if a score is for another holder's work.
+    /// True if a score is for another owner's work.
     pub fn hides_score(&self, rows: &dyn RowsRead, score: &ScoreRow) -> bool {
         let id = scored_contact(rows, score);
         self.ids.iter().any(|ids| ids.contains(&id))
@@ -45,21 +45,21 @@ impl HiddenStatistics {
 
 /// A reader of statistics.
 pub trait Visibility {
-    /// What is hidden of a subject; `None` if nothing is.
+    /// The hidden part of a subject's statistics, if any.
     fn hidden_statistics(&self, subject: &Subject) -> Option<HiddenStatistics>;
 
-    /// The share to which a moved or removed queue is limited; `None` for all of it.
+    /// The per-client counters that a moved or removed queue is restricted to; `None` if unrestricted.
     fn client_share(&self, _subject: &Subject) -> Option<ClientShare> {
         None
     }
 
-    /// What remains hidden once [`Self::client_share`] is applied. A client sees all of its own share.
+    /// What remains hidden once [`Self::client_counters`] is applied. A client sees all of its own counters.
     fn hidden_in_share(&self, subject: &Subject) -> Option<HiddenStatistics> {
         self.hidden_statistics(subject).filter(|_| self.client_share(subject).is_none())
     }
 }
 
-/// A reader who sees every holder's statistics.
+/// A reader who sees every owner's statistics.
 pub struct Unrestricted;
 
 impl Visibility for Unrestricted {
@@ -68,7 +68,7 @@ impl Visibility for Unrestricted {
     }
 }
 
-/// The id that decides whose work a score is for: its contact's or, if that is unknown, the review's.
+/// The id that attributes a score to an owner: the contact id, falling back to the review id.
 pub fn scored_contact(rows: &dyn RowsRead, score: &ScoreRow) -> u64 {
     let contact = score.contact.or_else(|| Some(read_review(rows, score.review)?.work.contact));
     contact.map_or(score.review.0, Contact::number)

@@ -19,7 +19,7 @@ table! {
         state: Text = span.state.as_str(),
         /// The reason code of a pause.
         reason: Text = span.reason,
-        /// It is a pause that counts as work.
+        /// Whether the pause counts as productive time.
         is_productive: Boolean = span.is_productive,
         /// The queue of an offer or wrap-up.
         queue: Text = span.queue,
@@ -53,9 +53,9 @@ table! {
         local_hour: Integer = projector.local(at).hour(),
         /// Time signed in.
         staffed_s: Real = seconds(tally.staffed_ms),
-        /// Of that, in unproductive pauses.
+        /// Signed-in time in unproductive pauses.
         paused_s: Real = seconds(tally.paused_ms),
-        /// Of that, ringing, talking, holding or in wrap-up.
+        /// Signed-in time spent ringing, talking, on hold or in wrap-up.
         busy_s: Real = seconds(tally.busy_ms),
         /// Calls offered.
         offers: Integer = tally.offers,
@@ -73,7 +73,7 @@ table! {
         wrap_up_s: Real = seconds(tally.wrap_ms),
         /// Outbound calls that ended.
         outbound_calls: Integer = tally.outbound,
-        /// Of these, answered.
+        /// Outbound calls that were answered.
         outbound_answered: Integer = tally.outbound_connected,
         /// Their talk and hold time.
         outbound_connected_s: Real = seconds(tally.outbound_talk_ms),
@@ -82,7 +82,7 @@ table! {
     }
 }
 
-/// The agent and start in an interval's key: tenant, kind of subject, name and time.
+/// Extracts the agent and start time from an interval key, which holds tenant, subject kind, name and time.
 pub(super) fn interval_of(key: &[u8]) -> Option<(&str, TimeMs)> {
     let mut parts = key.split(|byte| *byte == 0);
     parts.nth(1).filter(|kind| *kind == b"agent")?;

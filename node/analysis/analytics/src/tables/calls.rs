@@ -46,7 +46,7 @@ contact_table! {
         from_number: Text as Number = cdr.calling_and_called().0,
         /// The called number (DNIS), without an outside-line prefix.
         to_number: Text as Number = cdr.calling_and_called().1,
-        /// The outside party's number in E.164, in either direction.
+        /// The external party's number in E.164, in either direction.
         customer_number: Text as Number = contact.address,
         /// The customer.
         customer_id: Text as Customer = contact.customer,
@@ -61,7 +61,7 @@ contact_table! {
         sip_status: Integer = cdr.cause.status,
         /// The Q.850 cause.
         hangup_cause: Integer = cdr.cause.q850,
-        /// What a caller who hung up in a queue or IVR was hearing: `greeting`, `recording_notice`, `announcement`,
+        /// What was playing when the caller hung up in a queue or IVR: `greeting`, `recording_notice`, `announcement`,
         /// `advert`, `music`, `ringback`, `silence`, `menu:NAME` or `flow:NAME step N`. From feature level 3.
         hangup_prompt: Text = cdr.hangup_prompt.as_ref().map(ToString::to_string),
         /// The last queue, or the campaign's. A queue that the call left by overflow is only in `queue_visits`.
@@ -153,7 +153,7 @@ contact_table! {
     }
 }
 
-/// A stored segment or IVR visit.
+/// A stored segment or IVR session.
 pub(super) struct TimelineSegment<'r> {
     kind: &'static str,
     from: TimeMs,

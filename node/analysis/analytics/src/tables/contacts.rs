@@ -1,4 +1,4 @@
-//! What calls and conversations share: their scope, outcomes and surveys.
+//! Fields and tables shared by calls and conversations: scope, outcomes and surveys.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +18,7 @@ const NPS: &str = "nps";
 
 pub(super) struct Contact<'r> {
     pub id: String,
-    /// The id as a number, which decides between the holders of a reused name.
+    /// The numeric id, which distinguishes successive owners of a reused name.
     pub serial: u64,
     pub channel: &'static str,
     pub direction: &'static str,
@@ -94,7 +94,7 @@ contact_table! {
     }
 }
 
-/// Follows a merge.
+/// Resolves a stored customer id through any merges.
 pub(super) fn current_customer(
     rows: &dyn RowsRead,
     tenant: &TenantId,

@@ -24,7 +24,7 @@ table! {
         number: Text as Number = row.profile.numbers.first(),
         /// An array of all numbers.
         numbers: Json as Content = json_array(&row.profile.numbers),
-        /// The VIP tier, set by hand or by a segment.
+        /// The VIP tier, set manually or by a segment.
         tier: Text = row.tier(),
         /// An array of tags.
         tags: Json as Content = json_array(&row.profile.tags),
@@ -121,7 +121,7 @@ table! {
         updated_at: Time = row.updated_at,
         /// The calendar time from `opened_at` to `closed_at`.
         resolution_s: Real = row.closed_at.map(|at| seconds(at.since(row.opened_at))),
-        /// How often it was reopened.
+        /// The number of times it was reopened.
         reopened: Integer = row.reopened,
         /// The client.
         client: Text = row.content.client,
@@ -166,7 +166,7 @@ table! {
         local_start: Text = one.local_start,
         /// When it was first booked.
         booked_at: Time = one.booked_at,
-        /// How often it was moved.
+        /// The number of times it was rescheduled.
         rescheduled: Integer = one.rescheduled,
         /// The case's owner.
         owner: Text = owner(row),
@@ -194,7 +194,7 @@ table! {
         direction: Text = row.direction.as_str(),
         /// The duration, if it was recorded.
         duration_s: Real = (row.talk_ms > 0).then(|| seconds(row.talk_ms)),
-        /// Who met the customer.
+        /// The agent who met the customer.
         agent: Text = row.agent,
         /// The outcome.
         outcome: Text = row.outcome,

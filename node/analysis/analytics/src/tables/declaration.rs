@@ -1,4 +1,4 @@
-//! What a reporting table declares. Both DDLs, the scoped views and the reference page derive from it.
+//! Reporting table declarations, from which both DDLs, the scoped views and the reference page are generated.
 
 use strowger_model::ports::Table;
 
@@ -6,11 +6,11 @@ use strowger_model::ports::Table;
 pub struct TableDecl {
     /// Its SQL name.
     pub name: &'static str,
-    /// What a row is, in Markdown.
+    /// The table description, in Markdown.
     pub doc: &'static str,
     /// The replicated tables that project to it.
     pub sources: &'static [Table],
-    /// Who sees a row.
+    /// The row-level access rule.
     pub scope: Scope,
     /// Its secondary indexes. None is unique, since the feed replaces source rows in any order.
     pub indexes: &'static [Index],
@@ -23,7 +23,7 @@ pub struct Column {
     /// Its SQL name.
     pub name: &'static str,
     pub kind: Type,
-    /// What a restricted viewer must not see in it.
+    /// The class of personal data, which is hidden from restricted viewers.
     pub sensitivity: Sensitivity,
     /// Its meaning, in Markdown.
     pub doc: &'static str,
@@ -33,7 +33,7 @@ pub struct Column {
 #[derive(Debug)]
 pub struct Index {
     pub columns: &'static [&'static str],
-    /// It omits the rows whose first column is NULL.
+    /// Omits rows whose first column is NULL.
     pub is_sparse: bool,
 }
 
@@ -54,7 +54,7 @@ pub enum Type {
 /// The personal data in a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sensitivity {
-    /// None of customers or callers.
+    /// No customer or caller data.
     Plain,
     /// A phone number or address.
     Number,
@@ -66,12 +66,12 @@ pub enum Sensitivity {
     Content,
 }
 
-/// The reader's rule for a table, with the columns that hold its inputs.
+/// A table's row-level access rule, and the columns that it reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scope {
     /// A call or conversation: `_id`, `client`, and the comma-separated `_agents`, `_queues` and `_routed_queues`.
     Contact,
-    /// The part of one that counts for a single queue: the same columns, `queue` and `agent`.
+    /// The part of a contact that counts for a single queue: the same columns, plus `queue` and `agent`.
     QueuePart,
     /// A call's segment, which follows the call unless it has a `queue`.
     Segment,

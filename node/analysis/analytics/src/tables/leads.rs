@@ -22,19 +22,19 @@ table! {
         name: Text = list.name,
         /// Higher priorities are dialled first.
         priority: Integer = list.priority,
-        /// It is paused.
+        /// Whether the list is paused.
         is_paused: Boolean = list.is_paused,
         /// When it was created.
         created_at: Time = list.created_at,
         /// When its open leads are closed.
         expires_at: Time = list.expires_at,
-        /// Its leads.
+        /// The number of leads.
         leads: Integer = list.counts.tasks.total(),
-        /// Of these, called or messaged.
+        /// Leads called or messaged.
         attempted: Integer = list.counts.attempted,
-        /// Of these, reached.
+        /// Leads reached.
         reached: Integer = list.counts.tasks.reached,
-        /// Of these, converted.
+        /// Leads converted.
         converted: Integer = list.counts.converted,
         _id: Integer = list.id.0,
     }
@@ -72,13 +72,13 @@ table! {
         outcome: Text = task.outcome(),
         /// Its rows in `lead_attempts`.
         attempts: Integer = task.attempts.len(),
-        /// It is still to be contacted.
+        /// The lead is still to be contacted.
         is_open: Boolean = task.state.is_open(),
-        /// It has had a call or message.
+        /// The lead has been called or messaged.
         is_attempted: Boolean = task.is_attempted(),
         /// The person was reached.
         is_reached: Boolean = task.is_reached,
-        /// It counts as a conversion.
+        /// The lead counts as a conversion.
         is_converted: Boolean = task.is_converted(),
         /// Its next attempt precedes all lists.
         is_priority: Boolean = task.lead.is_priority,

@@ -1,4 +1,4 @@
-//! Which replicated rows project to what, and which depend on others.
+//! Projects replicated rows to reporting rows, and tracks the dependencies between them.
 
 use std::fmt;
 use std::sync::LazyLock;
@@ -18,7 +18,7 @@ use strowger_model::time::TimeMs;
 
 use super::{ALL, TableDecl, Value, agents, calls, conversations, crm, leads, reviews, site};
 
-/// Raise it when a projection gives other values for the same columns.
+/// Increment when a projection yields different values for the same columns.
 const REVISION: u32 = 1;
 
 /// The constant part of the fingerprint, which every batch computes.
@@ -144,7 +144,7 @@ pub fn is_projected(table: Table, key: &[u8]) -> bool {
 /// The rows of other sources that change when this key is written or deleted.
 pub fn dependents(table: Table, key: &[u8]) -> Vec<Dependency> {
     let (value, columns) = match table {
-        // A merge rewrites neither closed conversations nor CDRs that are on no timeline.
+        // A merge does not rewrite closed conversations, or CDRs that are on no customer timeline.
         Table::Merged => (
             merged_id_of(key).map(|id| id.to_string()),
             vec![

@@ -1,4 +1,4 @@
-//! A call's stays in queues. They are rebuilt from the facts that the queue statistics counted, so the two agree.
+//! One row per queue entry, rebuilt from the events that the queue statistics counted, so that the two agree.
 
 use strowger_model::acd::wait_reason::WaitReason;
 use strowger_model::call::cdr::CdrRow;
@@ -42,8 +42,8 @@ contact_table! {
         is_short_abandon: Boolean = visit.tally.short_abandoned > 0,
         /// The caller had been answered in this queue within seven days.
         is_repeat: Boolean = visit.tally.called_again > 0,
-        /// Why no agent was rung at once: `all_busy`, `no_agents`, `skills` or `preferred_agent`. Known only for a
-        /// call's last visit.
+        /// Why no agent was rung immediately: `all_busy`, `no_agents`, `skills` or `preferred_agent`. Known only for a
+        /// call's last queue entry.
         wait_reason: Text = cdr.hindrance.as_ref().filter(|_| visit.is_last).map(wait_reason),
         /// Why it overflowed: `max_wait`, `full`, `no_agents`, `redirect`, or `key` for the exit key.
         overflow_reason: Text = visit.exit(cdr).map(|exit| exit.cause.as_str()),
@@ -59,7 +59,7 @@ contact_table! {
         wrap_up_s: Real = seconds(visit.tally.wrap_ms),
         /// The agent transferred the caller.
         is_transferred: Boolean = visit.tally.transfers > 0,
-        /// True for the call's last visit.
+        /// True for the call's last queue entry.
         is_last: Boolean = visit.is_last,
     }
 }
@@ -108,7 +108,7 @@ impl Visit<'_> {
     fn wait_ms(&self) -> Option<u64> {
         let (counted, _) = self.departure?;
         Some(match counted.fact {
-            // It excludes the agent's whisper announcement.
+            // The recorded wait excludes the agent's whisper announcement.
             Fact::Answered { wait_ms, .. } => wait_ms,
             _ => counted.at.since(self.entry.at),
         })

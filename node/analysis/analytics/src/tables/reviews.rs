@@ -28,7 +28,7 @@ table! {
         queue: Text = score.queue,
         /// The scorecard.
         scorecard: Text = score.scorecard,
-        /// Who gave the current score.
+        /// The reviewer who gave the current score.
         reviewer: Text = score.reviewer,
         /// `scored`, `acknowledged` or `disputed`; NULL once the contact has been deleted.
         state: Text = review.map(|review| review.state.as_str()),

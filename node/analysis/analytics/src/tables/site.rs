@@ -1,4 +1,5 @@
-//! Dimension tables from the current site version. They name each setting, so no PIN or credential can slip in.
+//! Dimension tables from the current site version. Columns are listed explicitly, so that no PIN or credential can
+//! leak.
 
 use strowger_model::crm::field::FieldSpec;
 use strowger_model::ids::{AgentId, CampaignName, KindName, QueueName, TrunkName};
@@ -53,7 +54,7 @@ table! {
         queue: Text = spec.queue,
         /// The client.
         client: Text = site.client_of_campaign(spec),
-        // Within the name's current term.
+        // Falls within the current ownership period of the campaign name.
         _id: Integer = i64::MAX - 1,
     }
 }
@@ -83,7 +84,7 @@ table! {
         title: Text = spec.title,
         /// The type, such as `text`, `money` or `date`.
         form: Text = spec.form.as_str(),
-        /// It is a key field.
+        /// Whether it is a key field.
         is_key: Boolean = spec.key,
     }
 }
@@ -117,7 +118,7 @@ pub(super) fn project(row: &SiteRow) -> Vec<Row> {
     out
 }
 
-/// True unless a later version is stored. The version ends the key.
+/// True unless a later version is stored. The version is the key's suffix.
 pub(super) fn is_current(rows: &dyn RowsRead, key: &[u8]) -> bool {
     key.split_last_chunk::<8>().is_some_and(|(tenant, _)| rows.scan(Table::Site, tenant, Some(key), 1).is_empty())
 }

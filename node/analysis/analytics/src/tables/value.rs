@@ -1,4 +1,4 @@
-//! The value of a cell, and its form in each engine.
+//! Cell values, and their representation in SQLite and PostgreSQL.
 
 use std::collections::BTreeMap;
 
@@ -110,7 +110,7 @@ convert! {
     BTreeMap<String, String> => |fields| json_object(fields);
 }
 
-/// A JSON object of texts. Empty ones are omitted, so that `->>` gives NULL for them.
+/// A JSON object of strings. Empty values are omitted, so that `->>` returns NULL for them.
 pub(super) fn json_object<K: AsRef<str>, V: AsRef<str>>(fields: impl IntoIterator<Item = (K, V)>) -> Value {
     let filled = fields.into_iter().filter(|(_, text)| !text.as_ref().is_empty());
     let object: serde_json::Value =

@@ -18,7 +18,7 @@ const REQUIRED: [&str; 6] = ["channel", "lastapp", "lastdata", "duration", "bill
 const DISPOSITIONS: [&str; 6] = ["answered", "noanswer", "busy", "failed", "congestion", "cancel"];
 /// Rows of one channel that are further apart are separate calls, since channel names are reused.
 const ROW_GAP_S: i64 = 600;
-/// Fewer calls may all be answered at once by chance.
+/// Minimum sample size: fewer calls could all be answered immediately by chance.
 const EVIDENCE_CALLS: usize = 20;
 
 pub(super) struct Layout {
@@ -35,7 +35,7 @@ struct Cdr {
     queue: Option<String>,
     number: String,
     duration_s: i64,
-    /// `None` unless somebody answered.
+    /// `None` if unanswered.
     talk_s: Option<i64>,
     /// The dial plan answered, and no member did.
     is_pre_answered: bool,

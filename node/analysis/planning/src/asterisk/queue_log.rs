@@ -18,7 +18,7 @@ struct Entry<'t> {
     data: Vec<&'t str>,
 }
 
-/// Other tables may begin with a number too, so an edited log must show one of Asterisk's own events.
+/// Other tables may also begin with a number, so an edited log must contain one of Asterisk's own events.
 pub(super) fn detect(table: &RawTable) -> bool {
     table.head().enumerate().any(|(index, row)| {
         parse(&row.cells.join("|")).is_some_and(|entry| {

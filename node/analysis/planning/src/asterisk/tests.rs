@@ -1,4 +1,4 @@
-//! Both formats give one call per queue entry.
+//! Parsing of `queue_log` and `Master.csv`; both yield one call per queue entry.
 
 use super::CallResult::{Abandoned, Answered};
 use super::*;

@@ -9,7 +9,7 @@ use super::{Holidays, Model, backtest, gaussian, weekday};
 use crate::local_time::{add_days, at_minute};
 use crate::series::Series;
 
-/// A half hour, `day` days after the forecast's origin.
+/// A half-hour slot, `day` days after the forecast origin.
 #[derive(Clone, Copy)]
 struct At {
     date: Date,
@@ -18,7 +18,7 @@ struct At {
 }
 
 impl At {
-    /// Mean calls if so many weekdays are open from 8 o'clock until `close`.
+    /// Mean calls when open on the first `weekdays` days of the week, from 08:00 until `close`.
     fn open(self, weekdays: usize, close: f64) -> f64 {
         let index = weekday(self.date);
         let shape = 40.0 + 60.0 * gaussian(self.hour - 10.5, 1.5) + 40.0 * gaussian(self.hour - 15.0, 2.0);

@@ -11,7 +11,7 @@ use crate::{limits, rounded};
 
 /// The history that the baseline needs before an origin.
 const TRAINING_DAYS: i64 = 28;
-/// The choice between model and baseline rests on so many weekly origins, each with up to so many days.
+/// The number of weekly origins, and the maximum days per origin, used to choose between model and baseline.
 const VALIDATION_WEEKS: i64 = 8;
 const VALIDATION_DAYS: i64 = 28;
 
@@ -20,7 +20,7 @@ const VALIDATION_DAYS: i64 = 28;
 struct Errors {
     calls: f64,
     model: f64,
-    /// Of the baseline, adjusted for holidays and closures.
+    /// The baseline's error after adjusting for holidays and closures.
     fallback: f64,
     baseline: f64,
 }
@@ -87,7 +87,7 @@ impl Fold {
     }
 }
 
-/// How model and baseline did in the weeks before a forecast.
+/// Compares model and baseline over the weeks before a forecast.
 pub struct Validation {
     weeks: usize,
     total: Errors,

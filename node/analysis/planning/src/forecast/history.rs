@@ -1,4 +1,4 @@
-//! Prepares a series for fitting: tells gaps from intervals without calls, and closures from normal days.
+//! Prepares a series for fitting: distinguishes missing data from zero-call intervals, and closures from normal days.
 
 use jiff::civil::{Date, DateTime};
 use strowger_formats::table::Error;
@@ -8,15 +8,16 @@ use crate::limits::{HISTORY_DAYS_MAX, HISTORY_DAYS_MIN, OPEN_DAYS_MIN};
 use crate::local_time::{add_days, days_between};
 use crate::series::Series;
 
-/// Below this share of its weekday's volume, a day is a closure or an outage.
+/// Below this fraction of its weekday's volume, a day is a closure or an outage.
 pub const CLOSED_SHARE: f64 = 0.25;
-/// Daily calls from which a weekday is modelled. Below, noise hides all effects and the mean is used.
+/// Minimum daily calls for a weekday to be modelled. Below this, noise hides all effects and the mean is used.
 const REGULAR_CALLS: f64 = 20.0;
 /// Exports often omit zeros, so missing intervals are a gap only where this many calls are typical.
 pub const GAP_CALLS: f64 = 10.0;
-/// Older days only show the yearly season.
+/// Older days contribute only to the yearly season.
 pub const YEAR_DAYS: f64 = 364.0;
-/// Low volume on most of this many open days is a new level, unless it is below this share: then it is stray calls.
+/// Low volume on most of this many open days is a level shift. Volume below `STRAY_RATIO` counts as stray calls
+/// instead.
 const SUSTAINED_DAYS: usize = 11;
 const STRAY_SHARE: f64 = 0.04;
 /// The recent weeks that define what is typical.
@@ -55,7 +56,7 @@ pub struct History {
     /// The last day ends with a gap.
     pub ends_midday: bool,
     filled_days: usize,
-    /// The last day with other opening hours.
+    /// The last day before the opening hours changed.
     old_hours: Option<Date>,
 }
 
@@ -117,7 +118,7 @@ impl History {
         !day.is_holiday && day.total > 0.0 && !day.is_low && self.typical[weekday(day.date)].since <= Some(day.date)
     }
 
-    /// Whether a day's weekday is open and busy enough to be modelled, and already was then.
+    /// Whether the date's weekday is open and busy enough to be modelled, and already was on that date.
     pub fn is_regular(&self, date: Date) -> bool {
         let typical = &self.typical[weekday(date)];
         typical.is_regular && typical.since <= Some(date)
@@ -128,7 +129,7 @@ impl History {
         self.days.iter().filter(|day| self.is_normal(day) && self.is_regular(day.date))
     }
 
-    /// About when the opening hours or days last changed.
+    /// The approximate date on which the opening hours or days last changed.
     pub fn hours_changed(&self) -> Option<Date> {
         let weekdays = self.typical.iter().filter_map(|typical| typical.since);
         weekdays.chain(self.old_hours.map(|date| add_days(date, 1))).max()
@@ -178,7 +179,7 @@ impl TypicalDay {
         let open = weeks.iter().filter(|week| week.1 > STRAY_SHARE * usual);
         let weekly = median(open.clone().filter(|week| week.0.len() == 7).take(TYPICAL_WEEKS).map(|week| week.1))
             .unwrap_or(usual);
-        // Each day with its total in a week of the usual volume, so that a level shift scales all weekdays alike.
+        // Normalise each day's total to a week of typical volume, so that a level shift scales all weekdays alike.
         let days = open.filter_map(|(week, sum)| {
             let day = week.iter().find(|day| weekday(day.0) == index && !holidays.contains_key(&day.0))?;
             Some((day, total(day) * if week.len() == 7 { weekly / sum } else { 1.0 }))
@@ -228,7 +229,7 @@ impl TypicalDay {
     }
 }
 
-/// For how many weeks a weekday's share of the week has been clearly different, given its days from the newest.
+/// The number of weeks for which a weekday's fraction of the week has clearly differed. `days` is newest first.
 fn weeks_since_change(days: &[(&RawDay, f64)]) -> Option<usize> {
     (2..days.len().saturating_sub(2)).find(|weeks| {
         let (new, old) = (&days[..*weeks], &days[*weeks..days.len().min(weeks + 4)]);

@@ -7,16 +7,16 @@ use jiff::civil::Date;
 use super::history::{GAP_CALLS, RawDay};
 use super::{Holidays, median, weekday};
 
-/// Below this share of the volume while open, an interval is closed. Some callers always try out of hours.
+/// Below this fraction of the volume while open, an interval is closed. Some callers always try out of hours.
 const CLOSED_SHARE: f64 = 0.15;
-/// A span with a smaller share of its day's calls is noise.
+/// A span with a smaller fraction of its day's calls is noise.
 const SPAN_SHARE: f64 = 0.015;
-/// A change needs three weeks, since holidays can shorten a weekday twice in a row. It needs two weeks if it shows on two
-/// weekdays, and one week on four.
+/// A change needs three weeks of evidence, since holidays can shorten a weekday twice in a row. Two weeks suffice if it
+/// shows on two weekdays, and one week if on four.
 const WEEKS: usize = 3;
 const FEWER_WEEKS: [(usize, usize); 2] = [(1, 4), (2, 2)];
 
-/// Returns the last day with other hours.
+/// Returns the last day before the opening hours changed.
 pub fn restate(raw: &mut [RawDay], holidays: &Holidays) -> Option<Date> {
     let weekdays: [Vec<usize>; 7] = std::array::from_fn(|index| open_days(raw, holidays, index));
     let is_widespread = |(weeks, least): &(usize, usize)| {

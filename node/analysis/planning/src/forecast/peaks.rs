@@ -7,16 +7,17 @@ use jiff::civil::Date;
 
 use super::{median, weekday};
 
-/// The ways to count a day within its month; see [`Peaks::position`].
+/// The number of day-of-month numbering schemes; see [`Peaks::position`].
 const COUNTS: usize = 8;
-/// Under the first so many of them, a peak can last up to a week.
+/// The leading schemes, which allow peaks of up to a week.
 const CONSECUTIVE: usize = 4;
 const RULES_MAX: usize = 8;
-/// The least effect, in standard deviations of a day and in standard errors. Hundreds of rules are tried.
+/// The minimum effect, in daily standard deviations and in standard errors. It is high because hundreds of rules are
+/// tested.
 const DEVIATIONS: f64 = 2.0;
 const ERRORS: f64 = 6.0;
 
-/// A day's number under each way of counting. It has several if it stands in for closed days.
+/// A day's number in each scheme. It is a range if the day substitutes for closed days.
 type Position = [RangeInclusive<i8>; COUNTS];
 
 struct Rule {
@@ -33,7 +34,7 @@ impl Rule {
 
 pub struct Peaks {
     is_business_day: [bool; 7],
-    /// With their effects on log(calls).
+    /// Each rule with its effect on log(calls).
     rules: Vec<(Rule, f64)>,
 }
 
@@ -49,7 +50,7 @@ impl Peaks {
                 let matching: Vec<(i8, f64)> = matching.map(|day| (day.1, day.2)).collect();
                 Some((score(&matching, noise)?, rule))
             });
-            // Of equal gains, the first and simplest rule wins.
+            // On a tie, the first and simplest rule wins.
             let Some(((_, effect), rule)) = scored.min_by(|one, other| other.0.0.total_cmp(&one.0.0)) else {
                 break;
             };
@@ -90,7 +91,7 @@ impl Peaks {
 fn candidates() -> impl Iterator<Item = Rule> {
     (0..7).flat_map(|extra| {
         (0..if extra == 0 { COUNTS } else { CONSECUTIVE }).flat_map(move |count| {
-            // Only dates are counted beyond the first or last ten days.
+            // Business-day and end-of-month schemes cover only ten days.
             let last = if (1..CONSECUTIVE).contains(&count) { 10 } else { 31 };
             (1..=last - extra).map(move |first| Rule { count, days: first..=first + extra })
         })

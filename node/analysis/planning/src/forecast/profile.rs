@@ -1,4 +1,4 @@
-//! Intraday profiles: each interval's share of a weekday's calls.
+//! Intraday profiles: each interval's fraction of a weekday's calls.
 //!
 //! The fine structure is pooled over weekdays of a similar shape; each keeps its own smoothed deviation from that.
 
@@ -7,7 +7,7 @@ use super::volume::Volume;
 use super::{decay, gaussian, median, robust_deviation, weekday, weighted_mean};
 
 const HALF_LIFE_DAYS: f64 = 42.0;
-/// Shares are winsorised at this many standard deviations from their median.
+/// Fractions are winsorised at this many standard deviations from their median.
 const CLIP: f64 = 1.5;
 /// The kernel width within a day.
 const SMOOTHING_MIN: f64 = 20.0;
@@ -18,10 +18,10 @@ const PRIOR_DAYS: f64 = 0.5;
 const PRIOR_CALLS: f64 = 300.0;
 /// An interval is closed on a weekday if it had no calls where the pooled profile expects this many.
 const CLOSED_CALLS: f64 = 3.0;
-/// The shape has changed if weeks differ by this many times the usual distance.
+/// The shape has changed if weeks differ by this multiple of the median week-to-week distance.
 const CHANGE_DISTANCES: f64 = 2.2;
 
-/// One weekday's own profile.
+/// One weekday's observed profile, before pooling.
 struct Observed {
     shares: Vec<f64>,
     smoothed: Vec<f64>,
@@ -53,7 +53,7 @@ pub fn fit(history: &History, volume: &Volume, interval_min: u16) -> [Vec<f64>; 
     })
 }
 
-/// The days since the calls last moved to other times of day, if they did.
+/// Days since the intraday shape last changed, if it did.
 fn shape_age(history: &History, interval_min: u16) -> Option<f64> {
     let shape = |week: &[Day]| {
         let days: Vec<&Day> = week.iter().filter(|day| history.is_normal(day)).collect();

@@ -1,7 +1,7 @@
-//! The yearly season, and days that stand out every year.
+//! The yearly season and annual events.
 //!
 //! The season is the running sum of each date's mean change over the years, so the years need not share a level. Its
-//! smoothness and strength are those that best predict each year from the others.
+//! smoothness and strength are chosen by cross-validation, predicting each year from the others.
 
 use std::collections::BTreeMap;
 
@@ -10,15 +10,15 @@ use jiff::civil::Date;
 use super::{gaussian, median, weighted_mean};
 use crate::local_time::{add_days, days_between};
 
-/// The history from which a season can be told from chance: about two years.
+/// The minimum history that distinguishes a season from noise: about two years.
 pub const SPAN_DAYS_MIN: usize = 660;
 const YEAR: usize = 365;
-/// The latest days are left out, so that a level shift in them is not taken for the season.
+/// Recent days are excluded, so that a level shift in them is not mistaken for the season.
 const RECENT_DAYS: usize = 42;
 /// The candidate kernel widths in days, and strengths.
 const WIDTHS: [f64; 5] = [0.6, 1.5, 3.0, 6.0, 12.0];
 const STRENGTHS: [f64; 3] = [0.5, 0.75, 1.0];
-/// Candidates predict changes over this many open days, and must cut the error to this share.
+/// Candidates predict changes over this many open days, and must cut the error to this fraction.
 const LAG: usize = 20;
 const ERROR_SHARE_MAX: f64 = 0.97;
 /// Standard deviations by which an annual event differs from a normal day.

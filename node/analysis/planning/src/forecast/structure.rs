@@ -11,12 +11,12 @@ use super::peaks::Peaks;
 use super::season::{self, Season};
 use super::{median, robust_deviation, weekday, window};
 
-/// Open days in the running median that stands for the level.
+/// Open days in the running median that estimates the level.
 const LEVEL_DAYS: usize = 25;
-/// Open days compared on each side of a shift, and the fewest after it.
+/// Open days compared on each side of a shift, and the minimum required after it.
 const SIDE_DAYS: usize = 12;
 const SHIFT_DAYS_MIN: usize = 5;
-/// The least shift: in standard deviations, and in log(calls).
+/// The minimum shift, in standard deviations and in log(calls).
 const SHIFT_DEVIATIONS: f64 = 3.0;
 const SHIFT_MIN: f64 = 0.12;
 

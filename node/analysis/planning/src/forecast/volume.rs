@@ -22,7 +22,7 @@ const DAMPING_DAYS: f64 = 7.0;
 /// If the median of the last three weeks is this many standard deviations off the long-run level, the level has shifted.
 const SHIFT_DEVIATIONS: f64 = 1.25;
 const SHIFT_DAYS: f64 = 21.0;
-/// The days after which a sudden shift is fully trusted.
+/// Days until a sudden shift gets full weight.
 const CONFIRMED_DAYS: f64 = 12.0;
 /// The kernel width of the monthly cycle (paydays, billing runs), and its prior weight, both in days.
 const MONTH_WIDTH: f64 = 1.5;

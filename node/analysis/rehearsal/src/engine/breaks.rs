@@ -1,5 +1,5 @@
 //! Shrinkage as unplanned breaks. A break waits for the end of a call and then takes its full length, so a busy agent
-//! loses the same share of time as an idle one.
+//! loses the same fraction of time as an idle one.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use super::{Engine, Event};
 use crate::time::MINUTE;
 
 const BREAK_MS: u64 = 5 * MINUTE;
-/// How often an agent who is due for a break is checked for having finished the call.
+/// Poll interval while an agent who is due for a break finishes a call.
 const POLL_MS: u64 = 2_000;
 
 pub(super) enum BreakStep {
@@ -24,7 +24,7 @@ pub(super) enum BreakStep {
 #[derive(Default)]
 pub(super) struct Breaks<'r> {
     run: usize,
-    /// The agents who are on a break or about to be, with the time that they have yet to take.
+    /// Remaining break time of each agent who is on a break or about to start one.
     owed_ms: BTreeMap<&'r AgentId, u64>,
 }
 

@@ -1,4 +1,5 @@
-//! Campaigns: the proposals of the queue and agent actors, and modelled callees. Pacing and its limits are the state machine's.
+//! Simulates campaigns: the proposals of the queue and agent actors, and the callees. The real state machine does the
+//! pacing and enforces its limits.
 
 use std::collections::VecDeque;
 
@@ -16,9 +17,9 @@ use crate::time::MINUTE;
 use crate::traffic::exponential;
 use crate::workload::agent_campaign;
 
-/// A callee answers within this range, or the carrier gives up at its end.
+/// A callee answers within this range; otherwise the carrier times out at its end.
 const RING_MS: (u64, u64) = (5_000, 25_000);
-/// A callee without an agent hangs up.
+/// A callee who is not connected to an agent hangs up after this long.
 const CALLEE_PATIENCE_MS: u64 = 10_000;
 const REFUSAL_BACKOFF_MS: u64 = 2_000;
 /// Blending uses the service level of this period.
@@ -34,7 +35,7 @@ pub struct Dialer<'r> {
     samples: VecDeque<(u64, StatsCounters)>,
 }
 
-/// What is already scheduled for a campaign call.
+/// Tracks the events already scheduled for a campaign call.
 #[derive(Default)]
 pub struct OutboundCall {
     rung: Vec<LegId>,
@@ -134,7 +135,7 @@ impl<'r> Engine<'r> {
         self.apply(Command::crm(self.site.tenant.clone(), CrmChange::Task(change)))
     }
 
-    /// Schedules what the callee and the agent's phone do next.
+    /// Schedules the next actions of the callee and the agent's phone.
     pub(super) fn react_outbound(&mut self, id: CallId) {
         let Some(row) = self.state.calls.get(&id) else {
             return;

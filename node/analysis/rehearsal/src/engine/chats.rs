@@ -1,4 +1,4 @@
-//! Modelled chat visitors. Routing, capacity and blending with calls are the state machine's.
+//! Modelled chat visitors. The real state machine handles routing, capacity and blending with calls.
 
 use strowger_model::command::{Command, Reply};
 use strowger_model::conversation::{
@@ -57,7 +57,7 @@ impl Engine<'_> {
         }
     }
 
-    /// Schedules the end of each chat that has reached an agent. Visitors out of patience leave.
+    /// Schedules the end of each chat that has reached an agent. Visitors whose patience has expired abandon.
     pub(super) fn review_visitors(&mut self) {
         for (id, visitor) in std::mem::take(&mut self.visitors) {
             match self.state.conversations.get(&id).map(|row| &row.phase) {

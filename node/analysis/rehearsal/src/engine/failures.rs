@@ -1,4 +1,4 @@
-//! Injects node and trunk failures. Failover is the state machine's own; detection takes no time.
+//! Injects node and trunk failures. The real state machine performs the failover; detection is instantaneous.
 
 use std::net::IpAddr;
 

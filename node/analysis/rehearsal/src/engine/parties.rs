@@ -1,4 +1,4 @@
-//! The modelled callers and phones: what they do when the state machine changes their call.
+//! Modelled callers and phones, which react when the state machine changes their call.
 
 use strowger_model::call::{CallRow, Cause, Codec, DesiredLegState, LegRole, LegRow, ObservedLegState};
 use strowger_model::call_state::CallState;
@@ -13,7 +13,7 @@ use crate::routes::Route;
 use crate::site::ModelSite;
 use crate::traffic::{Caller, Dice};
 
-/// Modelled durations. `report::MODELLED` states them.
+/// Modelled durations. Keep in sync with `report::MODELLED`.
 const DIGIT_MS: u64 = 500;
 const LOOKUP_MS: u64 = 200;
 const ANNOUNCEMENT_MS: u64 = 3_000;
@@ -29,11 +29,11 @@ pub struct Party<'r> {
     pub priority: i64,
     pub dtmf: &'r str,
     pub transfer_to: &'r str,
-    /// The caller's place in the run, and the number of earlier attempts.
+    /// The caller's index in the run, and the number of earlier attempts.
     pub attempt: (usize, u64),
 }
 
-/// What the caller experiences.
+/// The call phase from the caller's perspective.
 #[derive(PartialEq)]
 enum Phase {
     Idle,
@@ -42,7 +42,7 @@ enum Phase {
     Saving,
     /// In a queue, or ringing elsewhere.
     Waiting(Option<QueueName>),
-    /// The agent on this leg hears the queue's announcement.
+    /// The queue's whisper announcement is playing to the agent on this leg.
     Whisper(LegId),
     Talking,
     Voicemail,
@@ -72,7 +72,7 @@ pub struct LiveCall<'r> {
     /// Its outcome is counted, or it is a callback or redial and so not an input call.
     pub is_counted: bool,
     phase: Phase,
-    /// Rises with each phase.
+    /// Incremented on each phase change, to invalidate stale events.
     pub serial: u32,
     /// The newest leg whose answer is scheduled.
     rung: LegId,
@@ -109,7 +109,7 @@ impl<'r> LiveCall<'r> {
             Phase::Idle => {}
             Phase::Talking if self.is_transferred => agenda.add(now + caller.talk_ms.div_ceil(2), hang_up),
             Phase::Talking => {
-                // This holds if the transfer is refused, or answered at once.
+                // Applies if the transfer is refused or answered immediately.
                 agenda.add(now + caller.talk_ms, hang_up);
                 if let Some(to) = self.transfer_target(row, options) {
                     (self.is_transferred, self.abandons_at) = (true, None);
@@ -176,7 +176,7 @@ impl<'r> LiveCall<'r> {
         }
     }
 
-    /// When and how the caller responds to the present IVR step; `None` is a hangup.
+    /// When and how the caller responds to the current IVR step; `None` is a hangup.
     fn respond(
         &mut self,
         row: &CallRow,

@@ -1,4 +1,4 @@
-//! The rows that campaigns and chats need.
+//! An in-memory row store for campaigns and chats.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What one run counts: the state machine's own statistics, and one outcome for each input call.
+//! The results of one run: the state machine's statistics, and one outcome per input call.
 
 use std::collections::BTreeMap;
 
@@ -70,17 +70,17 @@ pub struct Run {
     pub queues: BTreeMap<QueueName, StatsCounters>,
     /// The sum of all queues.
     pub total: StatsCounters,
-    /// The same by report interval.
+    /// The sum of all queues, by report interval.
     pub intervals: Vec<StatsCounters>,
     /// Blocked and dropped calls by report interval.
     pub lost: Vec<u64>,
     /// The sum of all agents, up to the end of the arrivals.
     pub agents: StatsCounters,
-    /// Calls that entered a queue, those of them that had to wait, and their total wait.
+    /// Calls that entered a queue, how many of them had to wait, and their total wait.
     pub queued: u64,
     pub delayed: u64,
     pub wait_ms: u64,
-    /// Calls that survived their node.
+    /// Calls that survived a node failure.
     pub failed_over: u64,
     /// The canaries that rolled back.
     pub rolled_back: Vec<String>,
@@ -89,7 +89,7 @@ pub struct Run {
     pub dials: u64,
     pub connects: u64,
     pub campaign_abandons: u64,
-    /// The campaigns that dialled nobody, with the reason.
+    /// Campaigns that never dialled, with the reason.
     pub idle_campaigns: BTreeMap<CampaignName, String>,
     pub chats: u64,
     /// The sum of all queues' chats.

@@ -18,7 +18,8 @@ pub(super) fn envelope(header: &mail_parser::Message<'_>) -> Box<MailEnvelope> {
     Box::new(MailEnvelope { to, cc, ..MailEnvelope::default() })
 }
 
-/// Spells a reply's addresses as its conversation does, since mail clients convert to and from Punycode.
+/// Rewrites a reply's addresses to the spelling used in its conversation, since mail clients convert to and from
+/// Punycode.
 pub(super) fn match_spelling(session: &Session, message: &mut InboundMessage) -> Option<()> {
     let envelope = &mut *message.content.envelope;
     let all = [&mut message.from.address, &mut message.from.claimed]
@@ -41,7 +42,7 @@ pub(super) fn match_spelling(session: &Session, message: &mut InboundMessage) ->
     Some(())
 }
 
-/// The candidate that is this address, in Unicode or Punycode.
+/// Finds the candidate that equals this address, in Unicode or Punycode.
 pub(super) fn find<'a>(mut candidates: impl Iterator<Item = &'a String>, address: &str) -> Option<String> {
     let address = to_punycode(address);
     candidates.find(|one| is_same_address(&to_punycode(one), &address)).cloned()

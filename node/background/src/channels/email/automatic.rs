@@ -1,11 +1,11 @@
-//! Recognises mail that no person wrote: auto-replies (RFC 3834), bulk mail and bounces (RFC 3464).
+//! Detects machine-generated mail: auto-replies (RFC 3834), bulk mail and bounces (RFC 3464).
 
 use mail_parser::{Message, MimeHeaders};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Origin {
     Person,
-    /// A notification, list or bounce. An agent gets it, but it is never answered automatically.
+    /// A notification, list mail or bounce. It is routed to an agent, but never auto-answered.
     Machine,
     /// An out-of-office notice or read receipt, which is only stored.
     AutoReply,
@@ -26,7 +26,8 @@ impl Origin {
         if report == Some("delivery-status") || ["mailerdaemon", "postmaster"].contains(&local.as_str()) {
             return Self::Machine;
         }
-        // Exchange marks out-of-office notices as auto-generated, but so do ticket systems that relay a person's reply.
+        // Microsoft Exchange marks out-of-office notices as auto-generated, but so do ticket systems that relay a
+        // person's reply.
         let is_generated = has(&["Auto-Submitted"]) && !is("Auto-Submitted", &["no"]);
         if is("Auto-Submitted", &["auto-replied"])
             || is("Precedence", &["auto_reply"])

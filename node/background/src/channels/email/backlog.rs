@@ -12,7 +12,7 @@ use super::truncation::ShortDownload;
 use crate::channels::limits;
 
 const DOWNLOAD_BACKOFF: Backoff = Backoff::from_secs(1, 60);
-/// Counted from the latest gap. Most omissions last only seconds.
+/// Measured from the latest gap. Most omissions from a listing last only seconds.
 const RECONCILE_BACKOFF: Backoff = Backoff::from_secs(2, 300);
 
 /// A message that the server has listed.
@@ -31,9 +31,9 @@ pub(super) struct Backlog {
     pub pending: BTreeMap<u32, Pending>,
     reconcile_at: Instant,
     reconciliations: u32,
-    /// The gaps up to this UID existed at this time.
+    /// A UID and a time at which all gaps up to that UID already existed.
     horizon: (u32, Instant),
-    /// A truncated listing has said nothing about the UIDs above this.
+    /// The highest UID covered by the last listing, if it was truncated.
     listed_to: u32,
 }
 
@@ -57,7 +57,7 @@ impl Backlog {
         gap.map_or(self.cursor.last.saturating_add(1), |gap| *gap.start())
     }
 
-    /// Takes over a listing that started at UID `first`.
+    /// Merges a listing that started at UID `first`.
     pub fn update(&mut self, first: u32, listing: Listing) {
         let cut = listing.messages.keys().next_back().filter(|_| listing.is_truncated);
         self.listed_to = cut.copied().unwrap_or(u32::MAX);
@@ -103,12 +103,12 @@ impl Backlog {
         }
     }
 
-    /// Remembers a failed download. True if it is the message's first failure.
+    /// Records a failed download. Returns true if it is the message's first failure.
     pub fn fail(&mut self, uid: u32, error: &str, spent: Duration) -> bool {
         let is_new = uid > self.cursor.last;
         self.cursor.remember(uid);
         let pending = self.pending.entry(uid).or_default();
-        // A download that hangs may take a fifth of the connector's time at most.
+        // A hanging download may use at most a fifth of the connector's time.
         let delay = DOWNLOAD_BACKOFF.delay(pending.failures).max(spent * 4);
         pending.retry_at = Some(Instant::now() + delay);
         pending.failures = pending.failures.saturating_add(1);
@@ -119,12 +119,12 @@ impl Backlog {
         is_new
     }
 
-    /// Keeps the gaps within their limit. If each holds a message, returns the one to give up.
+    /// Enforces the gap limit. If every gap holds a pending message, returns the UID to give up on.
     pub fn make_room(&mut self) -> Option<u32> {
         while self.cursor.gaps.len() > limits::CURSOR_GAPS {
             if !self.forget_empty_gap(u32::MAX) {
                 let oldest = *self.pending.keys().next()?;
-                // Nothing was listed below it, and giving it up must not split its gap.
+                // Nothing was listed below it, so trim the gap: dropping the message must not split it.
                 let gap = self.cursor.gaps.first_mut()?;
                 *gap = oldest..=*gap.end();
                 return Some(oldest);
@@ -133,7 +133,7 @@ impl Backlog {
         None
     }
 
-    /// The cursor to commit, with the message `completed`.
+    /// The cursor to commit, with the UID `completed` marked as done.
     pub fn encode(&self, completed: Option<u32>, level: u32) -> String {
         let mut cursor = self.cursor.clone();
         if let Some(uid) = completed {
@@ -153,7 +153,7 @@ impl Backlog {
         self.reconcile_at = Instant::now() + RECONCILE_BACKOFF.delay(earlier);
     }
 
-    /// Forgets the oldest gap up to a UID in which the server lists nothing; false if there is none.
+    /// Drops the oldest gap up to `up_to` in which the server lists no message; false if there is none.
     fn forget_empty_gap(&mut self, up_to: u32) -> bool {
         let empty = self.cursor.gaps.iter().position(|gap| {
             *gap.end() <= up_to.min(self.listed_to) && self.pending.range(gap.clone()).next().is_none()

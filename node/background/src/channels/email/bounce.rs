@@ -1,4 +1,4 @@
-//! Bounces (RFC 3464): finds the message that one concerns, even under a rewritten Message-ID, and fails it.
+//! Bounces (RFC 3464): finds the bounced message, even if its Message-ID was rewritten, and marks it as failed.
 
 use mail_parser::MimeHeaders;
 use strowger_model::conversation::{
@@ -20,7 +20,7 @@ const ID_HEADERS: [&str; 4] =
 
 /// A delivery status notification.
 pub(super) struct DsnReport {
-    /// Candidates for the id of the message that it concerns, the best first.
+    /// Candidate ids of the bounced message, best first.
     ids: Vec<String>,
     /// The text of that message, if it was returned.
     returned_text: String,
@@ -54,7 +54,7 @@ impl DsnReport {
                 let mut fields = original.headers_raw();
                 Some(unbracket(fields.find(|(field, _)| field.eq_ignore_ascii_case(name))?.1))
             }));
-            // Servers truncate what they return.
+            // Servers may truncate the returned message.
             returned_text = mime::decode(&original, body).body.text;
         }
         ids.extend(header.in_reply_to().as_text().map(unbracket));
@@ -75,7 +75,7 @@ impl DsnReport {
         let mut failed = Vec::new();
         for bounce in self.bounces {
             let named = bounce.recipients.iter().find_map(|one| address::find(recipients.iter(), one));
-            // Otherwise only a forwarding target or a list member is gone.
+            // If no recipient matches, only a forwarding target or list member has bounced.
             let recipient = match (recipients.as_slice(), bounce.recipients.is_empty()) {
                 ([only], true) => Some(only.clone()),
                 _ => named,

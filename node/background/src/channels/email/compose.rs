@@ -27,7 +27,7 @@ pub(super) fn compose(
     blocks.extend((!envelope.signature.is_empty()).then(|| format!("-- \n{}", envelope.signature)));
     if let Some(mut cited) = parent.and_then(|parent| citation(session, row, &envelope, &parent)) {
         let mut mask = ParticipantMask::new(&*session.context.cluster.rows(), row, envelope.masking);
-        // The header shows these anyway.
+        // These addresses are visible in the header anyway.
         for address in envelope.recipients().chain([&envelope.from]) {
             mask.exempt(address);
         }
@@ -65,7 +65,7 @@ fn citation(session: &Session, row: &ConversationRow, envelope: &MailEnvelope, p
     let zone = TimeZone::get(&session.site.timezone).unwrap_or(TimeZone::UTC);
     let at = parent.at.timestamp()?.to_zoned(zone);
     let date = at.strftime("%Y-%m-%d %H:%M %:z");
-    // The token of another conversation would attract the answer.
+    // Strip reference tokens, or the reply could be threaded into another conversation.
     let lines = parent.content.text.lines().filter(|line| !line.trim_start_matches(['>', ' ']).starts_with("[ref:"));
     if envelope.is_forward {
         let (subject, to) = (label(&row.subject), original.to.join(", "));
@@ -77,7 +77,7 @@ fn citation(session: &Session, row: &ConversationRow, envelope: &MailEnvelope, p
     envelope.is_quoting.then(|| format!("On {date}, {from} wrote:{quoted}"))
 }
 
-/// `From`, `To` and `Cc`, and the SMTP envelope, which leaves out those who already have the message.
+/// Sets `From`, `To` and `Cc`, and the SMTP envelope, which omits recipients that already have the message.
 fn addressing(session: &Session, envelope: &MailEnvelope, message: &Message) -> Result<MessageBuilder, String> {
     let parse = |one: &str| address::to_punycode(one).parse::<Address>().map_err(|_| format!("invalid address {one}"));
     let (spec, mut pending) = (&session.spec.email, Vec::new());
@@ -131,7 +131,8 @@ fn header(session: &Session, row: &ConversationRow, message: &Message, addressed
     header
 }
 
-/// The chain up to the parent; without one, up to the latest e-mail of the customer's thread, or else our first one.
+/// The `References` chain up to the parent; without a parent, up to the latest e-mail in the customer's thread, or else
+/// our first one.
 fn references(session: &Session, reply: &Message) -> Option<String> {
     let (rows, id, envelope) = (session.context.cluster.rows(), reply.id, &reply.content.envelope);
     let last = envelope.parent.map_or(id.seq.saturating_sub(1), |parent| parent.seq);

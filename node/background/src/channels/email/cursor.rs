@@ -1,4 +1,5 @@
-//! The replicated position in an IMAP folder. Every UID that it has passed is handled, history, or in a gap.
+//! The replicated position in an IMAP folder. Every UID behind it has been handled, predates the account, or lies in a
+//! gap.
 //!
 //! Only gaps are ever revisited, so mail that was erased or has expired is not imported again.
 
@@ -10,15 +11,15 @@ pub(super) struct Cursor {
     pub folder: String,
     /// The highest UID when the folder was first opened. Read mail up to here is not queued.
     pub baseline: u32,
-    /// The last UID that was passed.
+    /// The highest UID that the cursor has advanced past.
     pub last: u32,
     /// The highest UID when the account resumed after a restore. The old cluster may have handled mail up to here.
     pub replay_to: u32,
-    /// Passed UIDs that the server did not list or deliver, in ascending order.
+    /// UIDs behind the cursor that the server did not list or deliver, in ascending order.
     pub gaps: Vec<RangeInclusive<u32>>,
 }
 
-/// What is committed with a message.
+/// The folder position committed with a message.
 pub(super) struct Position {
     pub uid: u32,
     /// The encoded cursor.
@@ -65,7 +66,7 @@ impl Cursor {
         self.gaps.iter().any(|gap| gap.contains(&uid))
     }
 
-    /// Passes a message, and remembers it and the UIDs that were skipped on the way.
+    /// Advances past a message, recording it and any skipped UIDs as a gap.
     pub fn remember(&mut self, uid: u32) {
         if uid <= self.last {
             return;
@@ -78,7 +79,7 @@ impl Cursor {
         self.last = uid;
     }
 
-    /// Passes a message for good.
+    /// Advances past a message and removes it from the gaps.
     pub fn complete(&mut self, uid: u32) {
         self.remember(uid);
         if let Some(index) = self.gaps.iter().position(|gap| gap.contains(&uid)) {

@@ -31,17 +31,17 @@ impl MailDates {
         parsed.unwrap_or(Self { arrived, received: None, written: None })
     }
 
-    /// Decides whether it is queued, so it ignores the sender's clock.
+    /// The delivery time, which decides whether the mail is queued, so it ignores the sender's clock.
     pub fn delivered(self) -> TimeMs {
         self.received.unwrap_or(self.arrived)
     }
 
-    /// Its date in the history. Sent mail has no `Received`.
+    /// The date shown in the history. Sent mail has no `Received`.
     pub fn original(self) -> TimeMs {
         self.received.or(self.written).unwrap_or(self.arrived)
     }
 
-    /// Any sign of age suppresses the auto-reply.
+    /// The earliest date, since any sign of age suppresses the auto-reply.
     pub fn earliest(self) -> TimeMs {
         self.delivered().min(self.written.unwrap_or(self.arrived))
     }

@@ -1,4 +1,4 @@
-//! Transfer encodings, charsets and encoded words, as mail software really writes them (RFC 2045, RFC 2047).
+//! Lenient decoding of transfer encodings, charsets and encoded words, for real-world mail (RFC 2045, RFC 2047).
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -6,7 +6,7 @@ use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use mail_parser::decoders::base64::base64_decode;
 use mail_parser::decoders::charsets::map::charset_decoder;
 
-/// Enough text to detect its encoding.
+/// Sample size for charset detection.
 const SAMPLE_BYTES: usize = 64 << 10;
 
 pub(super) fn lines(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
@@ -130,7 +130,7 @@ pub(super) fn decode_text(bytes: &[u8], charset: Option<&str>) -> String {
     text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text)
 }
 
-/// It is 7-bit, and so passes for UTF-8 but for its escapes into JIS X 0208.
+/// ISO-2022-JP is 7-bit and thus valid UTF-8, so it is detected by its JIS X 0208 escape sequences.
 fn is_iso_2022_jp(bytes: &[u8]) -> bool {
     bytes.is_ascii() && bytes.contains(&0x1b) && bytes.windows(3).any(|three| matches!(three, b"\x1b$B" | b"\x1b$@"))
 }

@@ -30,7 +30,7 @@ const BLOCKS: &[&str] = &[
     "ul",
 ];
 const INLINE: &[&str] = &["a", "b", "code", "del", "em", "i", "s", "strike", "strong", "sub", "sup", "td", "th", "u"];
-/// Elements whose content is raw text that a reader does not see.
+/// Raw-text elements that are not rendered.
 const HIDDEN: &[&str] = &["iframe", "noembed", "noscript", "script", "style", "title"];
 /// Elements that a sibling closes implicitly.
 const OPTIONAL_END: &[&str] = &["dd", "dt", "li", "p", "td", "th", "tr"];
@@ -44,7 +44,7 @@ struct Output {
     open: Vec<(&'static str, Option<String>)>,
 }
 
-/// `image_name` gives the attachment that the URL of an image stands for.
+/// `image_name` resolves an image URL to an attachment name.
 pub(super) fn sanitise(source: &str, mut image_name: impl FnMut(&str) -> Option<String>) -> Body {
     let mut emitter = DefaultEmitter::<()>::default();
     emitter.naively_switch_states(true);

@@ -40,7 +40,7 @@ pub(super) struct Imap {
     /// `EXISTS` was received since the last listing began. It may come with any command, and is not repeated.
     pub has_news: bool,
     pub uid_validity: u32,
-    /// The highest UID that had been assigned when the folder was selected; 0 if the server does not tell.
+    /// The highest assigned UID at `SELECT` time; 0 if the server sent no `UIDNEXT`.
     pub highest_uid: u32,
 }
 
@@ -64,14 +64,14 @@ enum Reply {
     Other,
 }
 
-/// The messages after some UID.
+/// The messages from a given UID onwards.
 #[derive(Default)]
 pub(super) struct Listing {
-    /// The wanted ones, by UID; `None` for one that only `SEARCH` has reported.
+    /// Messages to download, by UID; `None` if only `SEARCH` reported the message.
     pub messages: BTreeMap<u32, Option<ListedMessage>>,
     /// Further messages follow.
     pub is_truncated: bool,
-    /// The highest UID, wanted or not.
+    /// The highest UID listed, including skipped messages.
     pub highest: u32,
 }
 
@@ -93,12 +93,12 @@ impl Listing {
 /// The result of a command that the server may refuse. After the outer error, the connection is unusable.
 pub(super) type Refusable<T> = Result<Result<T, String>, String>;
 
-/// A message before its download.
+/// Message metadata, fetched before the download.
 #[derive(Clone, Copy)]
 pub(super) struct ListedMessage {
     pub size: u32,
     pub is_seen: bool,
-    /// It is flagged `\Deleted`, and not expunged yet.
+    /// Flagged `\Deleted` but not yet expunged.
     pub is_deleted: bool,
     /// Its `INTERNALDATE`.
     pub arrived_at: Option<TimeMs>,
@@ -153,7 +153,8 @@ impl Imap {
         })
     }
 
-    /// Lists the wanted messages from UID `first` on. Exchange omits messages from `FETCH`, so `SEARCH` is asked too.
+    /// Lists the messages to download from UID `first` onwards. Exchange omits messages from `FETCH`, so `SEARCH` is
+    /// issued too.
     pub async fn list(&mut self, first: u32, cursor: &Cursor) -> Result<Listing, String> {
         self.has_news = false;
         let (mut listing, limit) = (Listing::default(), limits::RESPONSE_TIMEOUT);
@@ -255,7 +256,7 @@ impl Imap {
         self.finish(&tag).await
     }
 
-    /// Waits for new mail, for at most `limit`.
+    /// Waits for new mail, up to the given timeout.
     pub async fn wait(&mut self, limit: Duration) -> Result<(), String> {
         if self.has_news {
             return Ok(());

@@ -1,5 +1,5 @@
-//! Commits a downloaded e-mail: as a message, bounce, spam or history, or set aside. Errors are temporary, and leave
-//! the cursor.
+//! Commits a downloaded e-mail as a message, bounce, spam or history, or sets it aside. Errors are transient and do not
+//! advance the cursor.
 
 use std::sync::Arc;
 
@@ -29,18 +29,18 @@ const RFC822: &str = "message/rfc822";
 pub(super) struct Download {
     pub listed: ListedMessage,
     pub raw: Vec<u8>,
-    /// Set if it looks truncated.
+    /// A notice for the agent if the download appears truncated.
     note: Option<String>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Purpose {
     New,
-    /// The cursor has passed it, and may have left it on the server for lack of room.
+    /// Behind the cursor; possibly deferred because the account was at its conversation limit.
     Overflow,
-    /// It was waiting when the mailbox was connected, since this time, and gets no auto-reply.
+    /// Arrived at this time, before the mailbox was connected. Gets no auto-reply.
     Backlog(TimeMs),
-    /// It is stored closed, with this date.
+    /// Stored as a closed conversation with this date.
     History(TimeMs),
 }
 
@@ -59,7 +59,7 @@ pub(super) enum Outcome {
 }
 
 impl Download {
-    /// `check` compares the content with its listed size, and gives the note.
+    /// `check` compares the content with its listed size and returns the truncation notice.
     pub async fn fetch(
         imap: &mut Imap,
         uid: u32,
@@ -103,7 +103,7 @@ pub(super) async fn import(
             let is_report = email.report.is_some();
             classify(session, &mut email, verdict, position, purpose);
             match Box::pin(commit(session, email, &download, purpose, novelty)).await {
-                // The overflow skips bounces, so that none is recorded twice.
+                // The overflow pass skips bounces, so that none is recorded twice.
                 Ok(Outcome::Full) if is_report => "too many open conversations".to_owned(),
                 Err(refused) if refused.0.code == code::MESSAGE_LIMIT => reason(refused),
                 other => return other.map_err(reason),
@@ -174,7 +174,7 @@ async fn commit(
     let (context, mut message) = (&session.context, email.message);
     let is_history = matches!(purpose, Purpose::History(_));
     if let Some(report) = email.report {
-        // It quotes the customer's mail under the postmaster's address, where erasure would miss it.
+        // A bounce quotes the customer's mail under the postmaster's address, where erasure would miss it.
         if is_history || purpose == Purpose::Overflow {
             return Ok(Outcome::Skipped);
         }
@@ -195,7 +195,7 @@ async fn commit(
     }
     let is_queued = message.routing == InboundRouting::Queue;
     let is_full = || is_queued && open_conversations(session) >= OPEN_CONVERSATIONS;
-    // A reply may join an open conversation, which only the state machine can tell.
+    // A reply may join an open conversation, which only the state machine can determine.
     if is_full() && message.conversation.is_none() && message.thread.len() <= 1 {
         return Ok(Outcome::Full);
     }
@@ -243,7 +243,7 @@ async fn upload(
         for notice in std::mem::take(&mut content.notices) {
             content.text += &format!("\n\n[{notice}]");
         }
-        // Without the overflow, a refused message is retried at once, and would pile up uploads.
+        // Without the overflow pass, a refused message is retried immediately and would accumulate uploads.
         inbound::check(context, message, &files)?;
     } else if download.raw.len() > ATTACHMENT_BYTES {
         content.notices.push("The original is too large to keep. It remains in the mailbox.".to_owned());
@@ -254,7 +254,7 @@ async fn upload(
     inbound::attach(context, &mut message.content, files).await
 }
 
-/// Lists a message as a problem, with whatever its header reveals.
+/// Sets a message aside as an import problem, with the sender and subject if its header is parseable.
 pub(super) async fn set_aside(session: &Session, raw: Vec<u8>, position: &Position, why: String) -> Result<(), String> {
     let header = raw.get(..limits::HEADER_BYTES).unwrap_or(&raw).to_vec();
     let (mut from, subject) = blocking(move || parse::summary(&header)).await.unwrap_or_default();
@@ -278,7 +278,7 @@ pub(super) async fn set_aside(session: &Session, raw: Vec<u8>, position: &Positi
     conversation::receive(&session.context, message).await.map(drop).map_err(reason)
 }
 
-/// Not acknowledging such a sender ends loops with unmarked responders.
+/// Recent senders get no auto-reply, which breaks loops with autoresponders that do not identify themselves.
 fn is_recent_sender(session: &Session, message: &InboundMessage) -> bool {
     let (rows, now) = (session.context.cluster.rows(), session.context.now().0);
     let previous = read::latest(&*rows, &session.tenant, &session.id, &message.from.address);

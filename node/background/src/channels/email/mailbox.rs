@@ -1,4 +1,5 @@
-//! Follows an IMAP folder with a replicated cursor, so that neither an outage nor another mail client hides a message.
+//! Syncs an IMAP folder with a replicated cursor, so that no message is missed after an outage or because another mail
+//! client has read it.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -20,13 +21,13 @@ use super::truncation::SizeCheck;
 use crate::channels::connector::{Connector, Session, reason, with_timeout};
 use crate::channels::limits;
 
-/// Listings after new mail was announced, which the server may not list yet.
+/// Backoff for relisting after a new-mail notification, since the server may not list the message yet.
 const RELIST_BACKOFF: Backoff = Backoff::new(Duration::from_secs(4), limits::IDLE_RENEWAL);
 
 /// The inbound connector.
 #[derive(Default)]
 pub(super) struct Receiver {
-    /// It outlives a connection, so that a reconnect resets no backoff.
+    /// Outlives the connection, so that a reconnect does not reset the backoff.
     folder: Mutex<Option<Folder>>,
 }
 
@@ -74,7 +75,7 @@ impl Connector for Receiver {
     }
 }
 
-/// Loads the account's cursor, or commits a new one if the UIDs have lost their meaning or a restore has rewound it.
+/// Loads the account's cursor, or commits a new one if the UIDs were invalidated or a restore has rewound it.
 async fn resume(session: &Session, imap: &mut Imap) -> Result<Cursor, String> {
     let (context, spec) = (&session.context, &session.spec.email);
     // Two mailboxes may have the same UIDVALIDITY.
@@ -143,7 +144,7 @@ impl Folder {
             };
             tracing::info!(account = %self.session.id, uid, error = redact(&error), "cannot download an e-mail yet");
             streak += u32::from(self.backlog.fail(uid, &error, started.elapsed()));
-            // Several new messages in a row point to the server.
+            // Consecutive failures on new messages indicate a server problem.
             if !is_connected || streak >= limits::FAILURES_BEFORE_ALARM {
                 return Err(error);
             }
@@ -155,7 +156,7 @@ impl Folder {
         listed.is_deleted || self.passes.is_old(listed) && !self.session.spec.email.import_history
     }
 
-    /// Commits a message with the cursor. False if it is to stay unread.
+    /// Commits a message with the cursor. Returns true if it should be marked as read.
     async fn store(&mut self, uid: u32, download: Download, erased: &mut ErasedSenders) -> Result<bool, String> {
         let (session, cursor, position) = (&self.session, &self.backlog.cursor, self.position(uid));
         let (listed, is_old) = (download.listed, self.passes.is_old(download.listed));

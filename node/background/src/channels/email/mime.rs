@@ -18,12 +18,12 @@ const FORWARDED: &str = "---------- Forwarded message ----------";
 /// A smaller embedded image is probably a logo.
 const LOGO_BYTES: usize = 8 << 10;
 
-/// Whatever is readable in a message.
+/// The readable content of a message.
 pub(super) struct Content {
     pub body: Body,
-    /// The most important first.
+    /// Ordered by priority, highest first.
     pub files: Vec<File>,
-    /// What was unreadable or left out.
+    /// Notices about unreadable or omitted content.
     pub notices: Vec<String>,
 }
 
@@ -44,7 +44,7 @@ enum Node {
     Sequence(Vec<Node>),
 }
 
-/// The order in which files get the room of a message.
+/// The priority of a file within the attachment size limit.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
     Attachment,
@@ -63,7 +63,7 @@ struct Walk {
     parts: usize,
     /// The body in `winmail.dat`, for a message without another.
     fallback: Option<Node>,
-    /// A bounce keeps the returned message as a file.
+    /// The message is a bounce, whose returned message stays an attachment.
     is_report: bool,
     in_forward: bool,
 }
@@ -224,7 +224,7 @@ impl Walk {
         name
     }
 
-    /// Shows an attached message in place. One attached to that stays a file, so the work is linear.
+    /// Renders an attached message inline. Nested attached messages stay files, which keeps the work linear.
     fn forward(&mut self, file: File, depth: usize) -> Node {
         let parsed = split(&file.bytes).ok().filter(|(header, _)| !self.in_forward && !header.headers().is_empty());
         let Some((header, body)) = parsed else {
@@ -360,7 +360,7 @@ fn join(parts: &[Body]) -> Body {
     Body { text: texts.join("\n"), html: (has_html && fits).then(|| parts.iter().map(markup).collect()) }
 }
 
-/// The parts between boundaries, up to the first beyond the limit. The closing boundary may be missing.
+/// Splits a multipart body, stopping one part beyond the limit. The closing boundary may be missing.
 fn sections<'a>(body: &'a [u8], boundary: &str) -> Option<Vec<&'a [u8]>> {
     let delimiter = format!("--{boundary}");
     let (mut parts, mut start, mut offset) = (Vec::new(), None::<usize>, 0);

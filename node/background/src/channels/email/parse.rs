@@ -14,17 +14,17 @@ use super::mime::{self, label};
 use crate::channels::attachment::File;
 use crate::channels::limits;
 
-/// The address of mail without a valid sender.
+/// Placeholder address for mail without a valid sender.
 pub(super) const UNKNOWN_SENDER: &str = "unknown";
 /// A longer Message-ID would not fit on a header line of a reply.
 const MESSAGE_ID_BYTES: usize = 900;
-/// Room in the text for the notices, which are appended to it before feature level 3.
+/// Bytes reserved for notices, which are appended to the text below feature level 3.
 const NOTICES_BYTES: usize = 8 << 10;
 // The state machine rejects a longer label.
 const _: () = assert!(limits::LABEL_BYTES <= LABEL_BYTES && limits::BODY_BYTES == BODY_BYTES);
 
 pub(super) struct Email {
-    /// Still without account, cursor and attachments.
+    /// The account, cursor and attachments are not set yet.
     pub message: InboundMessage,
     pub files: Vec<File>,
     pub origin: Origin,
@@ -75,7 +75,7 @@ pub(super) fn parse(raw: &[u8]) -> Result<Email, String> {
     })
 }
 
-/// Cuts decoded content down to the limits of a message, with a notice for each loss.
+/// Truncates decoded content to the message limits, with a notice for each omission.
 fn fit(decoded: mime::Content) -> (MessageContent, Vec<File>) {
     let mime::Content { mut body, mut files, mut notices } = decoded;
     let mut text = body.text.trim().to_owned();

@@ -1,8 +1,8 @@
-//! Background passes over mail that the cursor has left behind: the backlog and history of a newly connected mailbox,
-//! and the overflow at the limit of open conversations.
+//! Catch-up passes over mail behind the cursor: the backlog and history of a newly connected mailbox, and the overflow
+//! deferred at the open-conversation limit.
 //!
 //! They run in short slices between checks for new mail. Progress is committed after each slice, and deduplication
-//! absorbs what a successor repeats.
+//! absorbs any work that is repeated after a failover.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -36,10 +36,10 @@ enum Kind {
     History,
 }
 
-/// The part of a pass that is not replicated.
+/// The node-local, unreplicated state of a pass.
 #[derive(Default)]
 struct Work {
-    /// The next UIDs.
+    /// UIDs still to process.
     uids: VecDeque<u32>,
     failures: u32,
     retry_at: Option<Instant>,
@@ -54,7 +54,7 @@ pub(super) struct Passes {
     erased: ErasedSenders,
 }
 
-/// Leaves the existing mail of a folder to the passes. After a mere change of UIDVALIDITY, the start stays.
+/// Starts catching up on a folder's existing mail. If only UIDVALIDITY has changed, the start date is kept.
 pub(super) async fn begin(session: &Session, cursor: &mut Cursor, is_same_mailbox: bool) -> Result<(), String> {
     let mut passes = Passes::load(session);
     let (state, now) = (&mut passes.state, session.context.now());
@@ -143,7 +143,7 @@ impl Passes {
         let result = Box::pin(self.slice(imap, cursor, kind, (&mut pass, &mut work))).await;
         if let Ok(Err(error)) | Err(error) = &result {
             tracing::info!(account = %self.session.id, error = redact(error), "cannot import older e-mail yet");
-            // A download that hangs may take a fifth of the connector's time at most.
+            // Limits a hanging download to a fifth of the connector's time.
             let spent = started.elapsed().saturating_sub(limits::PASS_SLICE);
             work.retry_at = Some(Instant::now() + RETRY_BACKOFF.delay(work.failures).max(spent * 4));
             // The message may have been expunged.
@@ -178,7 +178,7 @@ impl Passes {
         retry_at.map_or(Duration::ZERO, |at| at.duration_since(Instant::now()))
     }
 
-    /// The last UID that a pass may handle now. The history stays behind all mail that may still be queued.
+    /// The highest UID that a pass may process now. The history pass never overtakes mail that may still be queued.
     fn bound(&self, kind: Kind, cursor: &Cursor) -> u32 {
         if kind != Kind::History {
             return self.pass(kind).end;
@@ -263,7 +263,7 @@ impl Passes {
             }
     }
 
-    /// The date of the oldest mail that a pass takes.
+    /// The earliest date that a pass imports.
     fn oldest(&self, kind: Kind) -> TimeMs {
         match kind {
             Kind::Overflow => TimeMs(0),
@@ -334,7 +334,7 @@ impl Passes {
     }
 }
 
-/// The cursor does not move, but a commit that carries it respects the hold after a restore.
+/// The cursor does not advance, but including it makes the commit subject to the post-restore hold.
 fn position(cursor: &Cursor, uid: u32) -> Position {
     Position { uid, cursor: cursor.encode(), id: cursor.message_id(uid) }
 }

@@ -1,5 +1,5 @@
-//! Mail that a restore has put ahead of the cursor again. It is imported, because its conversations are lost, but it
-//! gets no auto-reply, and that of erased people is skipped.
+//! Mail that is ahead of the cursor again after a restore. It is reimported, because its conversations were lost, but
+//! gets no auto-reply. Mail from erased senders is skipped.
 
 use std::collections::BTreeMap;
 
@@ -17,20 +17,20 @@ use super::parse;
 use crate::channels::connector::{Session, blocking, reason};
 use crate::channels::limits;
 
-/// How far the mail server's clock may be ahead when read mail is compared with an erasure, ms.
+/// Tolerated skew of the mail server's clock when read mail is compared with an erasure time.
 const CLOCK_SKEW_MS: u64 = 3_600_000;
 
 const WARNING: &str =
     "This e-mail was imported after a restore, and was already marked as read. It may have been answered.";
 
-/// Whether the cluster before a restore may have handled a message.
+/// Whether a message may have been handled before a restore.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum ReplayStatus {
-    /// No.
+    /// Not a replay.
     New,
-    /// Possibly: the folder may be read-only.
+    /// Possibly handled, since the folder may be read-only.
     Unread,
-    /// Probably.
+    /// Probably handled.
     Read,
 }
 
@@ -44,7 +44,7 @@ impl ReplayStatus {
     }
 }
 
-/// The time of the latest erasure with each mark, loaded on first use.
+/// The latest erasure time per tombstone, loaded lazily.
 #[derive(Default)]
 pub(super) struct ErasedSenders {
     times: BTreeMap<Tombstone, TimeMs>,
@@ -119,7 +119,7 @@ async fn is_linked(session: &Session, address: String) -> Result<bool, String> {
     Ok(holders.len() == 1)
 }
 
-/// The sender, and every address in our own mail or in a bounce, which quotes it.
+/// The sender's address. For our own mail and for bounces, which quote it, also every address in the message.
 fn addresses(raw: &[u8], own: &str) -> Vec<String> {
     let head = raw.get(..limits::HEADER_BYTES).unwrap_or(raw);
     let (from, _) = parse::summary(head).unwrap_or_default();

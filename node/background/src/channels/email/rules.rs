@@ -9,13 +9,13 @@ use strowger_model::site::EmailRule;
 const RECIPIENT_HEADERS: [&str; 6] = ["to", "cc", "bcc", "delivered-to", "x-original-to", "envelope-to"];
 const SENDER_HEADERS: [&str; 2] = ["from", "reply-to"];
 
-/// What the rules decide. Each value comes from the first matching rule that sets it.
+/// The result of the rules. Each value comes from the first matching rule that sets it.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Verdict {
     pub queue: Option<QueueName>,
     pub priority: Option<i64>,
     pub spam: Option<bool>,
-    /// It has `X-Spam-Flag: YES`.
+    /// The message has `X-Spam-Flag: YES`.
     pub is_flagged: bool,
 }
 

@@ -38,7 +38,7 @@ impl Transport for Client {
     }
 }
 
-/// Commits who lacks the message before the attempt fails, so that a retry spares the others.
+/// Commits the rejected recipients before the attempt fails, so that a retry skips those that were accepted.
 async fn record_rejected(
     session: &Session,
     message: &Message,

@@ -34,7 +34,7 @@ pub(super) struct Tnef {
     /// Not sanitised.
     pub html: Option<String>,
     pub files: Vec<File>,
-    /// It is damaged, or embeds an OLE object or Outlook item.
+    /// Damaged, or embeds an OLE object or Outlook item.
     pub is_partial: bool,
 }
 

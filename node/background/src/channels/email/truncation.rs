@@ -1,4 +1,4 @@
-//! Recognises downloads that the server has cut short. `RFC822.SIZE` alone cannot, because Exchange only estimates it.
+//! Detects truncated downloads. `RFC822.SIZE` alone is not enough, because Exchange only estimates it.
 
 use tokio::time::Instant;
 
@@ -13,11 +13,12 @@ pub(super) struct SizeCheck {
     exact: u32,
 }
 
-/// The length of a truncated download, and since when it has been the same.
+/// The length of a truncated download, and when that length was first seen.
 pub(super) type ShortDownload = Option<(usize, Instant)>;
 
 impl SizeCheck {
-    /// Fails if the download must be repeated. One that stays short is accepted in the end, with a note for the agent.
+    /// Fails if the download must be retried. One that stays truncated is eventually accepted, with a notice for the
+    /// agent.
     pub fn check(&mut self, raw: &[u8], size: u32, earlier: &mut ShortDownload) -> Result<Option<String>, String> {
         if size > limits::EMAIL_BYTES {
             // Only its beginning was requested.

@@ -58,7 +58,7 @@ impl Subscriber {
 /// The header fields of a campaign message.
 pub(super) fn headers(session: &Session, recipient: &str) -> Vec<(&'static str, String)> {
     let (context, spec) = (&session.context, &session.spec.email);
-    // Nodes of earlier levels know no tokens.
+    // Nodes below feature level 3 cannot verify tokens.
     let token = Subscriber::of(session, recipient)
         .filter(|_| context.state.read().has_level(3))
         .map(|subscriber| subscriber.token(&context.vault));
@@ -76,7 +76,8 @@ pub(super) fn headers(session: &Session, recipient: &str) -> Vec<(&'static str, 
     list.into_iter().chain(one_click).collect()
 }
 
-/// Honours a token in the subject, whatever address it comes from. An agent sees the message only if it may say more.
+/// Honours a token in the subject, regardless of the sender. The message is queued only if it may contain more than the
+/// opt-out.
 pub(super) async fn handle_mailto(
     session: &Session,
     message: &mut InboundMessage,

@@ -1,4 +1,4 @@
-//! What SMPP and gateways share: storing inbound texts, opt-outs and receipts, and the validity period.
+//! Logic shared by SMPP and HTTP gateways: storing inbound texts, opt-outs and receipts, and the validity period.
 
 use std::time::Duration;
 
@@ -57,7 +57,7 @@ impl<'a> Account<'a> {
         }
     }
 
-    /// The number that a text was sent to, if the account's `from` is another number.
+    /// The destination number of an inbound text, if it differs from the account's `from`.
     pub fn other_number(self, to: &str) -> Option<String> {
         let address = self.address(to, false);
         let [own, other] = [&self.spec.sms.from, &address].map(|one| one.trim_start_matches(['+', '0']));
@@ -67,7 +67,8 @@ impl<'a> Account<'a> {
         is_other.then_some(address)
     }
 
-    /// The number that the customer last wrote to before this message, which keeps it stable across attempts.
+    /// The sender ID: the number that the customer last texted before this message, so that it is stable across
+    /// attempts.
     pub fn sender(self, row: &ConversationRow, message: &Message) -> String {
         let rows = self.context.cluster.rows();
         let last =
@@ -107,7 +108,7 @@ impl<'a> Account<'a> {
         let is_start = is_signal("START") || START_WORDS.iter().any(|word| keyword.eq_ignore_ascii_case(word));
         let (is_stop, is_flagged) = (self.spec.sms.is_stop(&text), is_signal("STOP"));
         let is_answer = keywords::is_ambiguous_stop(&text) && self.awaits_answer(from);
-        // The carrier may know keywords that the account does not.
+        // The carrier may recognise keywords that the account does not.
         let is_keyword = is_stop || keyword.chars().all(|letter| letter.is_lowercase() || letter.is_uppercase());
         inbound.content = MessageContent::text(text);
         let headers = &mut inbound.content.headers;
@@ -174,7 +175,7 @@ impl<'a> Account<'a> {
             && conversation::record_receipt(self.context, self.id, id, failure).await?)
     }
 
-    /// How long the carrier may hold a text: `max`, but a campaign's only until its calling hours close.
+    /// The validity period: `max`, capped for a campaign text at the end of its calling hours.
     pub fn validity(self, row: &ConversationRow, message: &Message, max: Duration) -> Result<Duration, Failure> {
         let (now, rows) = (self.context.now(), self.context.cluster.rows());
         let limit = now.plus(max.as_secs() * 1_000);

@@ -52,7 +52,7 @@ fn septets(character: char) -> Option<Vec<u8>> {
     basic.map(|(_, code)| vec![code]).or(extended.map(|(_, code)| vec![ESCAPE, *code]))
 }
 
-/// Each character comes with its size over the air.
+/// Each character is paired with its encoded size on the air interface.
 fn split(characters: Vec<(Vec<u8>, usize)>, single: usize, concatenated: usize) -> Vec<Vec<u8>> {
     let total: usize = characters.iter().map(|(_, size)| size).sum();
     let capacity = if total <= single { single } else { concatenated };

@@ -163,7 +163,7 @@ pub(super) fn part_id(id: &str, number: u8) -> String {
     format!("{id}#{number}")
 }
 
-/// Where the gateway reports on the message `id`.
+/// The delivery receipt URL for the message `id`.
 pub(super) fn receipt_url(account: Account<'_>, password: &str, id: &str) -> String {
     let name: String = form_urlencoded::byte_serialize(account.id.name().as_bytes()).collect();
     let url = format!("{}/sms/{}/receipt", origin(account), name.replace('+', "%20"));

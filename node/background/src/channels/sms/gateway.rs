@@ -27,7 +27,7 @@ const KANNEL: &str = "?username={user}&password={password}&from={from}&to={to}&t
 pub struct Gateway {
     client: OnceLock<Result<Client, String>>,
     pacer: Pacer,
-    /// The health checks left before the next text, after one with an unknown outcome.
+    /// Health checks remaining before the next text, after a send with an unknown outcome.
     checks: AtomicU32,
 }
 
@@ -72,7 +72,7 @@ impl Gateway {
         }
         let redact = |quote: &str| {
             match message.content.text.as_str() {
-                // A single word could be the gateway's own.
+                // A single word could be part of the gateway's own message.
                 echo if echo.trim().contains(' ') => quote.replace(echo, "…"),
                 _ => quote.to_owned(),
             }
@@ -83,7 +83,7 @@ impl Gateway {
         Ok((1..=parts).map(|number| part_id(&id, number)).collect())
     }
 
-    /// Reads Twilio's message list, so that an outage does not leave one text after another unknown.
+    /// Probes Twilio's message list, so that an outage does not give every text an unknown outcome.
     async fn check_health(&self, session: &Session) -> Result<(), Failure> {
         let Some(left) = self.checks.load(Ordering::Relaxed).checked_sub(1) else {
             return Ok(());

@@ -8,10 +8,10 @@ use strowger_platform::http_client::Response;
 use super::callback::field;
 use super::limits;
 
-/// Gateways without common error codes describe a fault of the account with these words.
+/// Keywords that indicate an account error, for gateways without standard error codes.
 const ACCOUNT_WORDS: &str = "balance|credit|funds|quota|throttl|rate limit|too many requests|unauthori|authenticat|\
     credential|api key|account suspended|account is suspended|account disabled|account barred";
-/// They describe a bad recipient with one of these words, and none of the next.
+/// A recipient error mentions one of these keywords and none of `SENDER_KEYWORDS`.
 const RECIPIENT_WORDS: &str = "recipient|receiver|destination|msisdn|number|phone";
 const SENDER_WORDS: &str = "sender|source|originator|from|account|verif|permi|enabled|allowed|missing";
 
@@ -53,7 +53,7 @@ pub fn classify(
         // Kannel uses this status for wrong passwords too.
         (_, 403) if words.contains("not routable") => Scope::Unclassified,
         _ if failure.scope == Scope::Permanent && !blames_recipient => Scope::Unclassified,
-        // The gateway may have failed after it sent the text, and it cannot recognise a repetition.
+        // The gateway may have failed after sending the text, and it does not deduplicate retries.
         (_, 500..=502 | 504..) if failure.retry_after.is_none() => Scope::UnknownOutcome,
         _ => failure.scope,
     };
@@ -72,7 +72,7 @@ pub fn is_unsubscribed(sms: &SmsSpec, code: Option<&str>) -> bool {
     sms.protocol == SmsProtocol::Twilio && code == Some("21610")
 }
 
-/// The scope of the error that a Twilio receipt left on a message, if its code is known.
+/// The scope of a Twilio receipt error, if its code is known.
 pub fn receipt_scope(error: &str) -> Option<Scope> {
     error.split([' ', ')']).find_map(twilio_scope)
 }

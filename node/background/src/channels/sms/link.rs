@@ -66,7 +66,7 @@ impl Link {
         let result = match self.write(request).await {
             Err(error) => Err(error),
             Ok(()) => tokio::select! {
-                // An SMSC may respond and disconnect at once.
+                // An SMSC may disconnect immediately after responding.
                 biased;
                 Ok(response) = response => Ok(response),
                 _ = self.closed() => Err("the connection closed before the SMSC responded".to_owned()),

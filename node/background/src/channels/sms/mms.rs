@@ -25,7 +25,7 @@ static DOWNLOADS: Semaphore = Semaphore::const_new(limits::MMS_CONCURRENT);
 pub async fn receive(account: Account<'_>, mut inbound: InboundMessage, fields: &Value) -> Result<(), ApiError> {
     let links: Vec<&str> = (0..u16::MAX).map_while(|index| fields[format!("MediaUrl{index}")].as_str()).collect();
     if !links.is_empty() {
-        // A picture says more than the keyword beside it.
+        // A message with media needs an agent even if its text is only a keyword.
         inbound.routing = InboundRouting::Queue;
     }
     if !links.is_empty() && account.spec.sms.protocol == SmsProtocol::Twilio {
@@ -70,7 +70,7 @@ struct Downloader {
     /// For the API's origin.
     authenticated: Client,
     authorization: Option<String>,
-    /// For other ports of its host, to which `inside` and `ca_file` extend.
+    /// For other ports on the API's host, which `inside` and `ca_file` also cover.
     anonymous: Client,
     deadline: Instant,
 }

@@ -17,7 +17,7 @@ impl Pacer {
         }
     }
 
-    /// Counts parts that are sent now.
+    /// Charges `parts` against the rate limit.
     pub fn count(&self, session: &Session, parts: u8) {
         let pause = Duration::from_secs(parts.into()) / session.spec.sms.per_second.max(1);
         *self.0.lock() = Some(Instant::now() + pause);

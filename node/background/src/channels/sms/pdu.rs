@@ -155,7 +155,7 @@ pub fn c_string(bytes: &[u8]) -> String {
 pub struct Delivery {
     /// With a `+` if it is international.
     pub from: String,
-    /// The same for our number.
+    /// Our number, in the same format.
     pub to: String,
     /// The sender's type of number is national.
     pub is_national: bool,
@@ -218,7 +218,7 @@ impl Delivery {
     }
 }
 
-/// An 8-bit or 16-bit reference, the total and the number. TS 23.040 has invalid values ignored.
+/// Parses an 8-bit or 16-bit reference, the total and the part number. TS 23.040 requires invalid values to be ignored.
 fn concatenation(value: &[u8]) -> Option<Segment> {
     let (reference, total, number) = match *value {
         [reference, total, number] => (u16::from(reference), total, number),

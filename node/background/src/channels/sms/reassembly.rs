@@ -9,10 +9,10 @@ use strowger_service::error::ApiError;
 use super::account::Account;
 use super::alphabet;
 
-/// Stands for a part that never arrived.
+/// Placeholder for a part that never arrived.
 const GAP: &str = "[…]";
 
-/// Stores the texts that are complete or have timed out. The time without a bind does not count.
+/// Stores the texts that are complete or have timed out. Time spent unbound does not count towards the timeout.
 pub async fn flush(account: Account<'_>, bound_at: TimeMs) -> Result<(), ApiError> {
     let now = account.context.now();
     let is_due = |row: &&SmsPartsRow| {

@@ -1,4 +1,4 @@
-//! Delivery receipts: their status words, the SMPP text format (Appendix B), and the forms of message ids.
+//! Delivery receipts: status values, the SMPP text format (Appendix B), and message id formats.
 
 use super::pdu::Delivery;
 use super::{ReceiptIds, SmsAlphabet, alphabet};

@@ -1,6 +1,6 @@
-//! Detects faults of an account that show only in delivery receipts, and then admits one probe at a time.
+//! Detects account errors that appear only in delivery receipts, and then admits one probe at a time.
 //!
-//! Any node may record a receipt, so they are read from the stored messages.
+//! Any node may record a receipt, so receipts are read from the stored messages.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ const PROBE_BACKOFF: Backoff = Backoff::from_secs(30, 900);
 
 #[derive(Default)]
 pub(crate) struct ReceiptMonitor {
-    /// In the order of sending, since failures are reported sooner than deliveries.
+    /// In send order, since failures are reported sooner than deliveries.
     watched: Vec<(MessageId, Instant)>,
     /// The error, and the number of failed probes.
     fault: Option<(String, u32)>,
@@ -91,7 +91,7 @@ impl ReceiptMonitor {
     }
 }
 
-/// How many consecutive receipts with this error pause the account; `None` if it is the recipient's.
+/// How many consecutive receipts with this error pause the account; `None` for a recipient error.
 fn streak_limit(protocol: SmsProtocol, error: &str) -> Option<usize> {
     if protocol == SmsProtocol::Twilio {
         return match gateway_errors::receipt_scope(error) {
@@ -111,7 +111,7 @@ fn streak_limit(protocol: SmsProtocol, error: &str) -> Option<usize> {
 mod tests {
     use super::*;
 
-    /// The seconds at which texts leave in 100 s. Those before second 80 get `code`; a receipt takes 2 s.
+    /// The send times, in seconds, over 100 s. Texts sent before second 80 fail with `code`; a receipt takes 2 s.
     async fn sent_at(code: u32) -> Vec<u32> {
         let (mut monitor, mut sent, mut due) = (ReceiptMonitor::default(), Vec::new(), Instant::now());
         for now in 0..100 {

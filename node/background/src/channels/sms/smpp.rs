@@ -1,4 +1,4 @@
-//! The SMPP connector: one transceiver bind, which receives texts and receipts, and lends its link to the outbox.
+//! The SMPP connector: one transceiver bind, which receives texts and receipts, and shares its link with the outbox.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -92,7 +92,7 @@ struct Bind<'a> {
     account: Account<'a>,
     link: &'a Arc<Link>,
     published: &'a watch::Sender<Option<Arc<Link>>>,
-    /// The last text could not be stored, so a keepalive is no success.
+    /// The last text could not be stored, so a keepalive does not count as a success.
     is_refusing: AtomicBool,
 }
 

@@ -23,7 +23,7 @@ use crate::channels::outbox::Transport;
 pub struct Submitter {
     link: watch::Receiver<Option<Arc<Link>>>,
     pacer: Pacer,
-    /// Stands in for `Message::accepted` below feature level 3.
+    /// Replaces `Message::accepted` below feature level 3.
     accepted: Mutex<BTreeMap<MessageId, Vec<String>>>,
 }
 

@@ -1,7 +1,7 @@
-//! Turns the answer of a company's own system into a customer.
+//! Maps an external CRM's lookup response to a customer.
 //!
-//! Fields are named as columns in a file of customers, unless the site says otherwise. What the exchange cannot use
-//! of an answer is left out and told, so that one odd value does not cost the card.
+//! Field names match the columns of a customer import, unless the site maps them. Unusable values are dropped with a
+//! warning, so that one bad value does not prevent the screen pop.
 
 use strowger_api::CustomerLine;
 use strowger_dialplan::phone;
@@ -15,15 +15,15 @@ use strowger_service::crm::customers::profile_from_line;
 use strowger_service::crm::fields;
 use strowger_site::record_kind::customer_kind;
 
-/// A customer, and what somebody who sets this up should know about the answer.
+/// A mapped customer, with warnings about the response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MappedCustomer {
     pub card: ExternalContact,
-    /// Sentences about fields that have no effect.
+    /// Warnings about fields that have no effect.
     pub doubts: Vec<String>,
 }
 
-/// The customer in an answer of this system.
+/// Maps a lookup response from this CRM to a customer.
 pub fn map_customer(
     site: &Site,
     (name, spec): (&CrmName, &CrmSpec),
@@ -46,7 +46,7 @@ pub fn map_customer(
     }
     let mut columns = header.names();
     if let Some(client) = client_of(site, spec) {
-        // Nobody who answers for another company is to see the customer, whatever the answer says.
+        // Restricts the customer to this client's agents, regardless of the response.
         row.client = Some(client.to_string());
         columns.insert("client".to_owned());
     }
@@ -55,7 +55,7 @@ pub fn map_customer(
     Ok(MappedCustomer { card: ExternalContact { profile, columns }, doubts })
 }
 
-/// Leaves out the values that cannot be kept, and says which.
+/// Drops invalid values, with a warning for each.
 fn leave_out(site: &Site, row: &mut CustomerLine, doubts: &mut Vec<String>) {
     row.numbers.retain(|number| {
         let is_number = phone::parse(&site.numbering, number).is_ok();
@@ -77,7 +77,7 @@ fn leave_out(site: &Site, row: &mut CustomerLine, doubts: &mut Vec<String>) {
     doubts.extend(client.map(|client| format!("unknown client {client}")));
 }
 
-/// The client company whose customers are in this system, if it is for one alone.
+/// The client that this CRM's customers belong to, if it serves only one.
 fn client_of<'s>(site: &'s Site, spec: &'s CrmSpec) -> Option<&'s ClientName> {
     let mut of_queues = spec.queues.iter().map(|queue| site.client_of_queue(queue));
     let first = of_queues.next().flatten();
@@ -85,7 +85,7 @@ fn client_of<'s>(site: &'s Site, spec: &'s CrmSpec) -> Option<&'s ClientName> {
     spec.client.as_ref().or(of_all)
 }
 
-/// Names that the site does not know.
+/// Warnings about a tier or owner that the site does not define.
 fn without_effect(site: &Site, profile: &Profile) -> Vec<String> {
     let tier = profile.tier.as_ref();
     let tier = tier.filter(|tier| !site.tiers.contains_key(*tier));

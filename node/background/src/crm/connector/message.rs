@@ -1,4 +1,4 @@
-//! The message with which a call is written to a company's own system.
+//! The write-back message that logs a call in an external CRM.
 
 use serde_json::{Value, json};
 use strowger_dialplan::directory::to_e164;
@@ -9,19 +9,19 @@ use strowger_model::time::TimeMs;
 
 use crate::crm::limits;
 
-/// The type of these messages, by which a program that gets events as well tells them apart.
+/// The message type, which distinguishes write-backs from webhook events at a shared receiver.
 pub const KIND: &str = "call.written";
 
-/// A link to a recording, and until when it works.
+/// A recording URL and its expiry time.
 pub type Link = (String, TimeMs);
 
-/// The id of the message about a call, the same each time it is sent. A cluster that was founded from a backup gives the
-/// ids of calls anew that the backup does not know, so that of the call alone is not enough.
+/// The message id, which is stable across retries. The call id alone is not unique, because a cluster restored from a
+/// backup reuses the ids assigned after the backup.
 pub fn id(record: &CdrRow) -> String {
     format!("{}-{}", record.call, record.started_at.0)
 }
 
-/// True if this system may hear the recording of a call. One that is only for some queues may not hear a talk of others.
+/// True if this CRM may access the call's recording. A CRM limited to some queues gets none that involves other queues.
 fn may_hear(site: &Site, spec: &CrmSpec, record: &CdrRow) -> bool {
     let is_own = |queue: &QueueName| {
         let client = site.client_of_queue(queue);
@@ -33,7 +33,7 @@ fn may_hear(site: &Site, spec: &CrmSpec, record: &CdrRow) -> bool {
     spec.queues.is_empty() || attribution.inbound_queues().chain(campaign_queue).all(is_own)
 }
 
-/// The message about a call with this record, for this system. `link` makes the link to its recording.
+/// Builds the write-back message for a CDR. `link` creates the recording URL.
 pub fn message(
     site: &Site,
     (name, spec): (&CrmName, &CrmSpec),
@@ -84,7 +84,7 @@ mod tests {
 
     use super::*;
 
-    /// The message for the system `own` about a call to the queue sales, of a customer whom the system `staff` knows.
+    /// The message to the CRM `own` for a call to the queue `sales` from a customer of the CRM `staff`.
     fn told(own: CrmSpec, transfers: &Value) -> Value {
         let row = json!({
             "id": 1, "call": 1, "tenant": "t", "from": "1", "to": "4008", "direction": "In",

@@ -1,9 +1,8 @@
-//! Customers who stay in a company's own system: the `[[crm]]`s of the site.
+//! The connector for external CRMs, configured as `[[crm]]`.
 //!
-//! The owner of a call asks who calls ([`screen_pop`]), by a look-up, while the caller hears ringing or music. The answer
-//! becomes a customer here ([`mapping`]). When a call is over and wrapped up, the leader writes it to the company's
-//! system ([`write_back`]). The state says which calls wait for that, so that none is lost when a node dies or the
-//! system is down.
+//! The node that owns a call looks up the caller ([`screen_pop`]) during ringback or music on hold, and maps the
+//! response to a local customer ([`mapping`]). After wrap-up, the leader writes the call to the external CRM
+//! ([`write_back`]). Pending write-backs are replicated, so they survive a node failure or a CRM outage.
 
 pub mod mapping;
 pub mod message;

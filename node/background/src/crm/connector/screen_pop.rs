@@ -1,7 +1,8 @@
-//! Asks companies' own systems who calls.
+//! Looks up callers in external CRMs for the screen pop.
 //!
-//! The state says about which calls, and their owner asks. The caller does not wait for that: the answer is proposed
-//! when it comes, and nothing is proposed if there is none, unless agents are kept from the call until then.
+//! The replicated state marks the calls that need a lookup, and the owning node performs it. The caller does not wait:
+//! the response is proposed when it arrives. An empty result is proposed only if the call is being held back from
+//! agents until then.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,7 +25,7 @@ use crate::crm::limits;
 
 #[derive(Clone)]
 pub struct ScreenPopLookup {
-    /// This node. It asks about its own calls only.
+    /// This node, which looks up only the calls that it owns.
     pub node: NodeId,
     pub state: SharedState,
     pub commands: CommandClient,
@@ -38,14 +39,14 @@ struct PopRequest {
     card: ScreenPop,
 }
 
-/// Asks about the calls of this node, for ever.
+/// Runs the lookups for this node's calls.
 pub async fn run(cards: ScreenPopLookup, wakes: WakeHub) {
     let (mut reader, mut cluster) = (wakes.screen_pops(), wakes.cluster());
     let mut asked = BTreeSet::new();
     loop {
         let woken = tokio::select! {
             woken = reader.next() => woken,
-            // This node may have got the calls of another one.
+            // This node may have taken over another node's calls.
             changed = cluster.changed() => match changed {
                 Ok(()) => BTreeSet::from([Wake::All]),
                 Err(_) => return,
@@ -58,7 +59,7 @@ pub async fn run(cards: ScreenPopLookup, wakes: WakeHub) {
 }
 
 impl ScreenPopLookup {
-    /// The questions that are to be asked now. `asked` has those that were, as long as their calls last.
+    /// The lookups to start now. `requested` holds those already started, until their calls end.
     fn wanted(&self, woken: &BTreeSet<Wake>, asked: &mut BTreeSet<(CallId, CrmName)>) -> Vec<PopRequest> {
         let state = self.state.read();
         asked.retain(|(call, _)| state.calls.contains_key(call));
@@ -88,13 +89,13 @@ impl ScreenPopLookup {
         }
         let answer = ScreenPopResponse { crm: asked.card.from, number: asked.card.number, call: asked.call, card };
         let command = Command::crm(asked.tenant, CrmChange::Card(answer));
-        // The call goes on by itself if this is lost, and the next one asks again.
+        // If this is lost, the call proceeds anyway, and the next call triggers another lookup.
         if let Err(why) = self.commands.propose(&command, limits::COMMIT_DEADLINE).await {
             tracing::debug!(%why, call = %asked.call, "cannot commit screen pop data");
         }
     }
 
-    /// The customer as the company's own system has it; `None` if it knows none, or does not answer.
+    /// Queries the CRM; `None` if the customer is unknown or the lookup fails.
     async fn answer(&self, asked: &PopRequest) -> Option<ExternalContact> {
         let name = &asked.card.from;
         let spec = asked.site.crms.get(name)?;

@@ -1,5 +1,4 @@
-//! The place where calls are written: an HTTP address, which gets messages like those of webhooks, or a program that
-//! speaks the line protocol.
+//! The write-back destination: an HTTP endpoint that receives webhook-style messages, or a line-protocol server.
 
 use std::sync::Arc;
 
@@ -23,17 +22,16 @@ pub(super) enum WriteBackTarget {
     Line(Box<Mutex<ProgramWriter>>),
 }
 
-/// A program, with the connection to it while that stands.
+/// A line-protocol client, with its cached connection.
 pub(super) struct ProgramWriter {
     host: LineLookup,
     name: CrmName,
     lines: Option<LineConnection>,
-    /// The number of the last message.
+    /// The id of the last request.
     last: u64,
 }
 
 impl WriteBackTarget {
-    /// The place of a system.
     pub(super) fn from_spec(
         name: &CrmName,
         spec: &CrmSpec,
@@ -85,14 +83,14 @@ impl ProgramWriter {
     async fn write(&mut self, call: &str) -> Result<(), Failure> {
         let was_open = self.lines.is_some();
         match self.write_once(call).await {
-            // The program may have been started anew since the last call.
+            // The server may have restarted since the last write.
             Err(failure) if was_open && failure.scope != Scope::Permanent => self.write_once(call).await,
             written => written,
         }
     }
 
     async fn write_once(&mut self, call: &str) -> Result<(), Failure> {
-        // It stays only if the answer can be understood.
+        // The connection is reused only after a well-formed reply.
         let mut lines = match self.lines.take() {
             Some(lines) => lines,
             None => self.host.connect().await.map_err(Failure::provider)?,

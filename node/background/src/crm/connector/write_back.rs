@@ -84,7 +84,7 @@ impl Queue for WriteBackQueue {
         let prefix = keys::write_backs(&self.crm.tenant, &self.crm.name);
         for (key, value) in scan_all(&*rows, Table::Owed, prefix, read_to.clone()).take(fetch.limit) {
             if let Some(((.., number), row)) = keys::parse_write_back(&key).zip(decode_row::<WriteBack>(&value)) {
-                // A row from the future was written before the date stepped back.
+                // A timestamp far in the future means that the clock has stepped back since the row was written.
                 let wait_ms = row.since.plus(limits::OWED_AFTER_MS).since(now);
                 if (1..=2 * limits::OWED_AFTER_MS).contains(&wait_ms) {
                     batch.again_in = Some(Duration::from_millis(wait_ms));

@@ -50,7 +50,7 @@ pub(super) fn sync(
             let mut response = client.send_as(url.as_str(), &headers, None, timeout)?;
             let body = match response.status().as_u16() {
                 200 => read_body(&taking, &mut response, is_json)?,
-                // A page that its predecessor has announced must have content.
+                // A page that the previous page links to must have content.
                 204 if is_json && (page == 1 || is_numbered) => Body::None,
                 304 if previous.is_some() => Body::None,
                 _ => return Err(classify(&response)),

@@ -1,5 +1,4 @@
-//! Takes in the rows of a table that is copied: some at a time, with a pause in favour of calls after each
-//! portion.
+//! Imports the rows of a synced table in batches, pausing after each to give calls priority.
 
 use std::collections::{BTreeSet, HashSet};
 use std::hash::{BuildHasher, RandomState};
@@ -26,7 +25,7 @@ use crate::crm::{limits, propose_paced};
 #[derive(Debug, PartialEq, Eq)]
 pub enum SyncAbort {
     Failed(String),
-    /// Another node goes on, or this one later.
+    /// This node or the next leader runs the sync again.
     Left,
 }
 
@@ -36,7 +35,7 @@ pub struct SyncImporter<'o> {
     runtime: Handle,
     rows: Arc<dyn RowsRead + Send + Sync>,
     until: Instant,
-    /// Hashes of the ids that have come.
+    /// Hashes of the ids received so far.
     seen: HashSet<u64>,
     hasher: RandomState,
     refused: u64,
@@ -62,8 +61,8 @@ impl<'o> SyncImporter<'o> {
         }
     }
 
-    /// Waits for something that the source does, at most as long as `most`, and not beyond the time of the copy: a
-    /// source that sends a row now and then would keep all others from their turn.
+    /// Blocks on a source operation with a timeout, capped at the sync's deadline so that a slow source cannot starve
+    /// other syncs.
     pub fn block_on_source<T>(
         &self,
         most: Duration,
@@ -82,8 +81,7 @@ impl<'o> SyncImporter<'o> {
         }
     }
 
-    /// Takes the next row, or the reason why it cannot be read. `columns` says what the source knows of
-    /// customers.
+    /// Adds the next row, or its parse error. `columns` lists the customer fields that the source provides.
     pub fn add_row(
         &mut self,
         columns: &BTreeSet<String>,
@@ -126,8 +124,8 @@ impl<'o> SyncImporter<'o> {
         Err(SyncAbort::Failed(what))
     }
 
-    /// The customer in a row; `None` if the source had the row like this before, or if the customer was merged into
-    /// another one: the row would come again with each copy, and change nothing.
+    /// Parses a row; `None` if it is unchanged, or if its customer was merged into another, in which case every sync
+    /// would commit it to no effect.
     fn changed(&mut self, row: CustomerLine) -> Result<Option<Profile>, String> {
         let id = row.id.trim().to_owned();
         let about = |why: String| {
@@ -155,16 +153,16 @@ impl<'o> SyncImporter<'o> {
         Ok(Some(profile))
     }
 
-    /// The whole table has come. The source had the state `mark` then, and `before` at the copy before.
+    /// Completes the sync. `watermark` is the source's current watermark, and `previous` that of the last sync.
     ///
-    /// While a row is refused, that one stays: otherwise the row would be in no list of refused ones any more, and
-    /// would not come again when the exchange could take it.
+    /// The watermark does not advance while any row is rejected. Otherwise the row would drop out of the reject list,
+    /// and would not be fetched again once it became acceptable.
     pub fn finish(mut self, mark: &str, before: Option<&str>) -> Result<(), SyncAbort> {
         let mark = if self.refused == 0 { mark } else { before.unwrap_or_default() };
         self.commit(Some(self.job.kept(mark)))
     }
 
-    /// Commits the rows that have come. With the last of them comes the state of the source.
+    /// Commits the pending rows. The last batch carries the watermark.
     fn commit(&mut self, mark: Option<String>) -> Result<(), SyncAbort> {
         let context = self.context;
         if context.stop.is_cancelled() || !is_active_leader(context) {
@@ -199,7 +197,7 @@ impl<'o> SyncImporter<'o> {
         let committing = context.stop.run_until_cancelled(committing);
         match self.runtime.block_on(committing) {
             Some(Ok(Reply::Refused(why))) => Err(SyncAbort::Failed(why.to_string())),
-            // The source is asked again after a pause, not at once: the cluster is busy.
+            // The cluster is busy, so fail and back off rather than query the source again immediately.
             Some(Err(why)) => Err(SyncAbort::Failed(why.to_string())),
             Some(Ok(_)) => Ok(()),
             None => Err(SyncAbort::Left),

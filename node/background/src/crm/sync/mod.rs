@@ -1,8 +1,8 @@
-//! Copies tables of customers into the exchange, again and again, as the site says.
+//! Periodically syncs customer tables from the sources configured in the site.
 //!
-//! The leader does it, one table after the other, and no call waits for it. How far a copy has come, and why it
-//! came to nothing, is committed: the next leader goes on with that. Rows that the source had like this before
-//! are left out, so that only changes cost something. No customer is removed.
+//! The leader syncs one table at a time, and never blocks a call. Progress and failures are committed, so that the next
+//! leader can continue. Unchanged rows are skipped, so the cost is proportional to the changes. Customers are never
+//! deleted.
 
 mod http;
 mod import;
@@ -29,20 +29,19 @@ use strowger_supervisor::task;
 use self::import::SyncAbort;
 use crate::crm::limits;
 
-/// A table that the site wants copied.
+/// A configured table sync.
 pub struct SyncJob {
     tenant: TenantId,
-    /// Its name in the site.
     pub name: CopyName,
     spec: SyncSpec,
-    /// Says how its rows are read.
+    /// Determines how rows are parsed.
     site: Arc<Site>,
-    /// The copy under way, or the last one.
+    /// The running or most recent sync.
     pub row: Option<ImportRow>,
 }
 
 impl SyncJob {
-    /// All tables that a site wants copied.
+    /// All syncs configured in a site.
     pub fn all(site: &Arc<Site>, rows: &(impl RowsRead + ?Sized)) -> Vec<Self> {
         let jobs = site.copies.iter().map(|(name, spec)| {
             let row = rows.get(Table::CustomerImport, &keys::import(&site.tenant, &name.import_id()));
@@ -57,7 +56,7 @@ impl SyncJob {
         jobs.collect()
     }
 
-    /// When it is to be copied next; 0 = now.
+    /// When the next sync is due; 0 means immediately.
     pub fn due_at(&self) -> TimeMs {
         let Some(row) = &self.row else {
             return TimeMs(0);
@@ -73,20 +72,20 @@ impl SyncJob {
         }
     }
 
-    /// The state of the source that was copied completely last; `None` if everything is wanted.
+    /// The source's watermark at the last complete sync; `None` if a full sync is needed.
     fn mark(&self) -> Option<&str> {
         let row = self.row.as_ref().filter(|row| row.ended_at.is_some())?;
         row.mark.strip_prefix(&self.origin())
     }
 
-    /// A state of the source as it is kept. Of a state with too many letters none is kept.
+    /// The stored form of a watermark; empty if it is too long.
     fn kept(&self, mark: &str) -> String {
         let kept = format!("{}{mark}", self.origin());
         let fits = !mark.is_empty() && kept.len() <= IMPORT_TEXT_BYTES;
         if fits { kept } else { String::new() }
     }
 
-    /// Distinguishes the states of this source from those of others, and of rows that were read in another way.
+    /// A watermark prefix, which changes with the source and with the settings that affect parsing.
     fn origin(&self) -> String {
         let Site { numbering, timezone, records, .. } = &*self.site;
         let read_by = (numbering, timezone, &records.customer_fields);
@@ -95,7 +94,7 @@ impl SyncJob {
     }
 }
 
-/// Copies tables for ever, as long as this node leads.
+/// Runs syncs while this node leads.
 pub async fn run(context: Arc<NodeContext>) {
     let mut told = BTreeSet::new();
     let mut every = crate::ticker(limits::COPY_LOOK);
@@ -108,19 +107,18 @@ pub async fn run(context: Arc<NodeContext>) {
     }
 }
 
-/// Copies the table that is due longest at the time `now`, if this node leads and there is one. `told` has the
-/// tables with an alarm.
+/// Runs the most overdue sync at `now`, if this node leads. `alarmed` holds the syncs with an active alarm.
 pub async fn run_once(context: &Arc<NodeContext>, now: TimeMs, told: &mut BTreeSet<CopyName>) {
     let jobs = jobs(context);
     tell(context, &jobs, told);
     let due = jobs.into_iter().filter(|job| job.due_at() <= now);
-    // One that fails again and again does not keep the others from their turn.
+    // Oldest first, so that a sync that keeps failing does not starve the others.
     if let Some(job) = due.min_by_key(SyncJob::due_at) {
         copy(context, job).await;
     }
 }
 
-/// The tables that this node has to copy.
+/// The syncs that this node runs; none unless it leads.
 fn jobs(context: &NodeContext) -> Vec<SyncJob> {
     if !is_active_leader(context) {
         return Vec::new();
@@ -133,7 +131,7 @@ fn jobs(context: &NodeContext) -> Vec<SyncJob> {
 async fn copy(context: &Arc<NodeContext>, job: SyncJob) {
     let (tenant, name) = (job.tenant.clone(), job.name.clone());
     let own = Arc::clone(context);
-    // It takes long, and most of it waits for files and hosts.
+    // A sync is long-running and mostly blocks on file and network I/O.
     let copying = task::spawn_blocking(move || sources::sync_table(&own, &job));
     let why = match copying.await {
         Ok(Ok(()) | Err(SyncAbort::Left)) => return,
@@ -143,16 +141,16 @@ async fn copy(context: &Arc<NodeContext>, job: SyncJob) {
     if !is_active_leader(context) {
         return;
     }
-    // The host may have written anything into it.
+    // The text may come from the remote host, and is untrusted.
     let why = why.replace(char::is_control, " ");
     tracing::warn!(copy = name.as_str(), why, "CRM sync failed");
     let change = CrmChange::Copy { copy: name, note: SyncUpdate::Failed(why) };
     let command = Command::crm(tenant, change);
-    // If it cannot be noted now, the copy is tried again sooner than it should be.
+    // If this commit fails, the sync is only retried earlier than its backoff allows.
     let _ = context.commands.propose(&command, limits::COMMIT_DEADLINE).await;
 }
 
-/// Raises an alarm for each table that could not be copied several times, and ends those that are over.
+/// Raises an alarm for each repeatedly failing sync, and clears the alarms of those that have recovered.
 fn tell(context: &NodeContext, jobs: &[SyncJob], told: &mut BTreeSet<CopyName>) {
     let failing = |job: &&SyncJob| {
         let row = job.row.as_ref();
@@ -180,7 +178,7 @@ fn tell(context: &NodeContext, jobs: &[SyncJob], told: &mut BTreeSet<CopyName>) 
 mod tests {
     use super::*;
 
-    /// When a table is due whose last copy stands like this at 1,000 s.
+    /// The due time, in seconds, of a sync whose row was last updated at 1,000 s.
     fn due_s(failures: u32, ended_s: Option<u64>) -> u64 {
         let row = ImportRow {
             failures,

@@ -12,7 +12,7 @@ const NEXT_URL_FIELDS: [&str; 7] =
 /// Cursors with their query parameters: HubSpot, whose link is optional, and Google.
 const CURSOR_FIELDS: [(&str, &str); 2] = [("paging.next.after", "after"), ("nextPageToken", "pageToken")];
 
-/// Names of fields, in lower case and without punctuation, that reveal further pages.
+/// Field names, in lower case and without punctuation, that indicate further pages.
 const MORE_FLAGS: &str = "hasmore more morerecords hasnext hasnextpage moreitemsincollection";
 const LAST_FLAGS: &str = "done last islast endofstream";
 const SUCCESSORS: &str = "next nextcursor nextpage nextpagetoken nexttoken nextlink nexturl nextpageurl nextoffset \
@@ -79,7 +79,7 @@ fn with_parameter(url: &Url, parameter: &str, value: &str) -> String {
     next.into()
 }
 
-/// Fails if a page without a recognised successor says that it is not the last.
+/// Fails if no next page was found, but the response indicates more rows.
 pub(super) fn check_last(body: &Value, rows: usize, is_first: bool) -> Result<(), String> {
     let mut fields = Vec::new();
     collect_metadata(body, &mut fields);
@@ -112,7 +112,7 @@ pub(super) fn check_last(body: &Value, rows: usize, is_first: bool) -> Result<()
     }
 }
 
-/// All fields outside arrays, and thus outside the customers.
+/// Collects all fields outside arrays, which excludes the customers' own.
 fn collect_metadata<'b>(value: &'b Value, fields: &mut Vec<(&'b str, &'b Value)>) {
     for (name, inner) in value.as_object().into_iter().flatten() {
         fields.push((name.as_str(), inner));

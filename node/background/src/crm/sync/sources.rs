@@ -1,5 +1,4 @@
-//! Where tables come from: a CSV file, on this machine or at an HTTP address, or a program that speaks the line
-//! protocol.
+//! Sync sources: a local CSV file, an HTTP URL, or a line-protocol server.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -24,10 +23,10 @@ use super::SyncJob;
 use super::import::{SyncAbort, SyncImporter};
 use crate::crm::limits;
 
-/// The folder beside the data of the exchange that has the files to be copied.
+/// The subdirectory of the data directory that holds local sync files.
 pub const FOLDER: &str = "copies";
 
-/// Copies a table once, on a thread that may block.
+/// Runs one sync. Blocking.
 pub fn sync_table(context: &NodeContext, job: &SyncJob) -> Result<(), SyncAbort> {
     let secret = secret(context, job)?;
     let vouching = job.spec.authorities.as_deref().unwrap_or_default();
@@ -45,7 +44,7 @@ pub fn sync_table(context: &NodeContext, job: &SyncJob) -> Result<(), SyncAbort>
     }
 }
 
-/// The secret for the host of a table, if the site has one.
+/// The source's secret, if one is configured.
 fn secret(context: &NodeContext, job: &SyncJob) -> Result<Option<String>, SyncAbort> {
     if !job.spec.has_secret {
         return Ok(None);
@@ -57,7 +56,7 @@ fn secret(context: &NodeContext, job: &SyncJob) -> Result<Option<String>, SyncAb
     }
 }
 
-/// Copies a file on this machine if it has changed.
+/// Syncs a local file if it has changed.
 fn from_file(mut taking: SyncImporter<'_>, name: &str) -> Result<(), SyncAbort> {
     let folder = taking.context.gauges.data_dir().unwrap_or_default();
     let path = folder.join(FOLDER).join(name);
@@ -115,8 +114,7 @@ pub(super) fn import_file(taking: &mut SyncImporter<'_>, file: File) -> Result<(
     Ok(())
 }
 
-/// Copies a table from a program that speaks the line protocol: the rows that were changed since the last copy,
-/// if the program knows them.
+/// Syncs from a line-protocol server, incrementally if the server supports it.
 fn from_line(mut taking: SyncImporter<'_>, host: &LineLookup) -> Result<(), SyncAbort> {
     let before = taking.job.mark();
     let question = json!({"id": 1, "copy": taking.job.name.as_str(), "since": before}).to_string();
@@ -172,14 +170,14 @@ impl JsonRows {
     }
 }
 
-/// A row in JSON as it would stand in a file.
+/// Parses a JSON row like a row of a CSV file.
 fn line_of(columns: &CustomerColumns, number: u64, row: &Map<String, Value>) -> Result<CustomerLine, String> {
     let texts = row.iter().map(|(name, value)| text(value).ok_or_else(|| format!("{name} contains nested values")));
     let texts: Vec<String> = texts.collect::<Result<_, _>>()?;
     columns.line(&Row { line: number, cells: texts, ..Row::default() })
 }
 
-/// A value in JSON as text, several of them with commas between.
+/// A JSON value as cell text; arrays are comma-separated.
 fn text(value: &Value) -> Option<String> {
     match value {
         Value::Null => Some(String::new()),

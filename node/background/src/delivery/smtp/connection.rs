@@ -64,7 +64,7 @@ impl Connection {
         let _ = timeout(limits::MAIL_GOODBYE, self.smtp.quit()).await;
     }
 
-    /// Goes on without a refused recipient if `may_skip` allows it for the scope of the refusal.
+    /// Skips a refused recipient if `may_skip` allows it for the refusal's scope.
     pub async fn submit(&mut self, message: &Message, may_skip: fn(Scope) -> bool) -> Result<Completed, Refusal> {
         let (envelope, content) = (message.envelope(), message.formatted());
         let parameters = match self.parameters(message, &content) {

@@ -63,7 +63,7 @@ impl Client {
         Self { idle: Arc::default(), idle_timeout }
     }
 
-    /// Makes sure of a live, authenticated connection.
+    /// Ensures a live, authenticated connection.
     pub async fn check(&self, account: &impl Account) -> Result<(), Failure> {
         let mut idle = self.idle.lock().await;
         if let Some(mut connection) = idle.take().map(|idle| idle.connection)
@@ -123,7 +123,7 @@ impl Client {
             Err(refusal) => refusal,
         };
         let failure = refusal.classify();
-        // The fault may be the session's, such as an expired token.
+        // The error may be specific to the session, such as an expired token.
         let is_suspect = !matches!(failure.scope, Scope::Permanent | Scope::Temporary)
             && (connection.has_delivered || connection.opened_at.elapsed() > limits::SMTP_PROBE_SESSION);
         if refusal.ends_session() {

@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use strowger_platform::failure::{Failure, Scope};
 
-/// Postfix reports sender faults only at `RCPT`, and Exchange under the status codes of a recipient's mailbox.
+/// Postfix reports sender errors only at `RCPT`, and Exchange reports them with recipient mailbox status codes.
 const SENDER_FAULTS: &[&str] = &[
     "sender address rejected",
     "client host rejected",
@@ -21,7 +21,7 @@ const SENDER_FAULTS: &[&str] = &[
 const RATE_LIMITS: &[&str] =
     &["quota", "throttl", "rate limit", "ratelimit", "limit exceeded", "limit reached", "too many m", "too much mail"];
 const RECIPIENT_FAULTS: &[&str] = &["mailbox", "over quota", "greylist", "graylist"];
-/// Without these or an enhanced status code, a 550 may as well mean that the account is suspended.
+/// Without these phrases or an enhanced status code, a 550 could also mean that the account is suspended.
 const BAD_ADDRESS: &[&str] = &["no such", "unknown", "invalid", "not found", "not exist", "unrouteable"];
 /// A shorter id could be guessed to forge a bounce, and a longer one would not fit on a header line.
 const ID_BYTES: RangeInclusive<usize> = 8..=900;
@@ -62,7 +62,7 @@ impl Refusal {
         matches!(self.code, None | Some(421 | 530 | 535))
     }
 
-    /// True if a new session may accept the message at once: servers limit a session's age and messages.
+    /// True if a new session may accept the message immediately: servers limit a session's age and message count.
     pub fn may_end_session(&self) -> bool {
         self.phase == Phase::Mail && (self.ends_session() || self.code < Some(500))
     }

@@ -15,7 +15,7 @@ use crate::reporting::format::{NONE, duration, labelled_table, percent, translat
 
 impl Report<'_> {
     pub(super) fn breakdowns(&self, totals: &CdrTotals) -> Vec<Section> {
-        // Of outbound calls, only those of campaigns have a queue.
+        // Only campaign calls have a queue among outbound calls.
         let has_outbound = !self.is_by_queue() || !totals.campaigns.is_empty();
         let sections = [
             has_outbound.then(|| self.outbound_section(totals)),

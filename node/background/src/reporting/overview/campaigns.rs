@@ -12,7 +12,7 @@ use crate::reporting::format::{NONE, duration, labelled_table, percent, translat
 
 const HOUR_MS: f64 = 3_600_000.0;
 
-/// The English and Chinese headings of [`figures`].
+/// The English and Chinese headings of [`stat_cells`].
 const HEADS: [(&str, &str); 7] = [
     ("Dials", "拨号"),
     ("Contacts", "有效接通"),

@@ -47,7 +47,7 @@ static RUNNING: Semaphore = Semaphore::const_new(limits::OVERVIEWS_AT_ONCE);
 /// A start and an exclusive end.
 type Span = (TimeMs, TimeMs);
 
-/// What to report, and for whom.
+/// The report's parameters and access scope.
 #[derive(Clone, Debug)]
 pub struct Request {
     /// Whole local days.
@@ -173,7 +173,7 @@ impl<'c> Report<'c> {
         })
     }
 
-    /// Synthetic CDRs precede all others, so the period's first one tells.
+    /// Synthetic CDRs precede all others, so checking the period's first CDR is enough.
     fn has_synthetic_calls(&self) -> bool {
         let (rows, (from, to)) = (self.context.cluster.rows(), self.request.period);
         let filter = CdrSearchFilter { from: Some(from), to: Some(to), ..CdrSearchFilter::default() };
@@ -262,7 +262,7 @@ impl<'c> Report<'c> {
         Cell::link(count, self.request.origin.as_ref().filter(|_| count > 0).map(link))
     }
 
-    /// Like [`Self::calls`], within the selected queue and client.
+    /// Like [`Self::calls_link`], within the selected queue and client.
     fn selected_calls(&self, count: u64, span: Span, filters: &[(&str, &str)]) -> Cell {
         let selection = [
             ("queue", self.request.queue.as_deref().unwrap_or_default()),

@@ -124,7 +124,7 @@ impl Report<'_> {
         Ok(self.is_whole_site().then(|| self.section(labelled_table("IVR", rows), "")))
     }
 
-    /// A section with one table, which says so if the table is empty.
+    /// A section with one table, or a note if the table is empty.
     pub(super) fn section(&self, table: Table, note: &str) -> Section {
         let t = translator(self.request.language);
         let empty = Section {

@@ -1,4 +1,4 @@
-//! The report's key figures, and its charts of volume, service level and staffing.
+//! The report's KPIs, and its charts of volume, service level and staffing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,7 @@ struct Interval {
 }
 
 impl Interval {
-    /// The average number of agents that add up to this time.
+    /// The average number of concurrent agents that `ms` of agent time represents.
     fn agents(&self, ms: u64) -> f64 {
         ms as f64 / self.elapsed_ms.max(1) as f64
     }

@@ -29,17 +29,17 @@ use crate::reporting::limits;
 
 #[derive(Clone, Debug)]
 pub enum ExportContents {
-    /// Figures of intervals.
+    /// Interval statistics.
     Figures(IntervalSelection),
-    /// The records of calls that began from the first time on, and before the second.
+    /// CDRs of calls that started in this half-open range.
     Calls(TimeMs, TimeMs),
 }
 
-/// A file that is to be written.
+/// An export request.
 #[derive(Clone, Debug)]
 pub struct ExportTable {
     pub contents: ExportContents,
-    /// The things that its reader sees.
+    /// The reader's access scope.
     pub scope: AccessScope,
     pub mask: Mask,
     pub format: ReportFormat,
@@ -47,7 +47,7 @@ pub struct ExportTable {
 }
 
 impl ExportTable {
-    /// Writes the file. Blocks for as long as the disk takes.
+    /// Writes the file. Blocking.
     pub fn write(&self, context: &NodeContext, path: &Path) -> Result<(), String> {
         match &self.contents {
             ExportContents::Figures(wanted) => self.write_figures(context, wanted, path),
@@ -109,7 +109,7 @@ pub async fn export_table(context: Arc<NodeContext>, table: ExportTable) -> Resu
     export_with(context, move |context, path| table.write(context, path)).await
 }
 
-/// A file that `write` has written. It may block for as long as the disk takes.
+/// Runs `write` on a blocking thread, and returns the temporary file that it wrote.
 pub async fn export_with(
     context: Arc<NodeContext>,
     write: impl FnOnce(&NodeContext, &Path) -> Result<(), String> + Send + 'static,
@@ -141,7 +141,7 @@ struct Due {
     name: ReportName,
     spec: ReportSpec,
     zone: TimeZone,
-    /// The period of which it tells.
+    /// The reporting period.
     from: TimeMs,
     to: TimeMs,
 }
@@ -158,7 +158,7 @@ impl Due {
         Some(Self { from, to, ..self })
     }
 
-    /// Its period as people write it: `2026-11-22`, `2026-W47` or `2026-11`.
+    /// The period label: `2026-11-22`, `2026-W47` or `2026-11`.
     fn period(&self) -> String {
         let form = match self.spec.every {
             ReportEvery::Day => "%Y-%m-%d",
@@ -190,7 +190,7 @@ impl Due {
             ReportOf::Channel => Some(StatsGrouping::Channel),
             ReportOf::Client => Some(StatsGrouping::Client),
             ReportOf::Tenant => Some(StatsGrouping::Tenant),
-            // Statements have files of their own.
+            // Statements are rendered separately.
             ReportOf::Calls | ReportOf::Statement => None,
         };
         let figures =
@@ -205,31 +205,31 @@ impl Due {
     }
 }
 
-/// A file of a report, with the name and the type that its readers see.
+/// A rendered report, with its file name and media type.
 struct Ready {
     made: TempReport,
     name: String,
     kind: &'static str,
 }
 
-/// Removes files that were not completed when the node ended.
+/// Removes temporary files left by a previous run.
 fn clear(folder: &Path) {
     let entries = std::fs::read_dir(folder);
     for entry in entries.into_iter().flatten().flatten() {
         if entry.file_name().to_string_lossy().starts_with(UNFINISHED) {
-            // One that stays does no harm.
+            // A leftover file is harmless.
             let _ = std::fs::remove_file(entry.path());
         }
     }
 }
 
-/// Gives a file its name in its folder, and removes the oldest files of the same report beyond those kept.
+/// Moves a report into `dir` under its final name, and rotates out the oldest files with the same prefix.
 fn place(from: &Path, folder: &Path, file: &str, begins: &str) -> io::Result<()> {
     std::fs::create_dir_all(folder)?;
     std::fs::rename(from, folder.join(file))?;
     let entries = std::fs::read_dir(folder)?.flatten();
     let names = entries.map(|entry| entry.file_name().to_string_lossy().into_owned());
-    // Their names end with the period, so that the oldest come first.
+    // The names end with the period, so they sort oldest first.
     let mut own: Vec<String> = names.filter(|name| name.starts_with(begins)).collect();
     own.sort();
     let gone = own.len().saturating_sub(limits::REPORT_FILES_KEPT);
@@ -249,7 +249,7 @@ mod tests {
 
     use super::*;
 
-    /// The record of one call.
+    /// A store with one CDR.
     struct OneCall;
 
     impl RowsRead for OneCall {
@@ -299,7 +299,7 @@ mod tests {
             name: "acme".into(),
             spec: ReportSpec { every, ..ReportSpec::default() },
             zone: zone.clone(),
-            // Midnight there.
+            // Local midnight.
             from: TimeMs(1_793_462_400_000),
             to: TimeMs(1_793_548_800_000),
         };

@@ -1,6 +1,6 @@
 //! Scheduled reports, as one job queue per report on the leader. A job is a period, identified by its end.
 //!
-//! The folder is written first, because that can be repeated. The e-mail follows under a claim.
+//! The file is stored first, because that is idempotent. The e-mail follows under a claim.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -57,9 +57,9 @@ struct ReportQueue {
     tenant: TenantId,
     name: ReportName,
     sender: Option<SmtpSender>,
-    /// Shared by all reports, which fall due together.
+    /// Serialises rendering, since all reports fall due together.
     rendering: Arc<tokio::sync::Mutex<()>>,
-    /// The ends of the periods that are in the folder, but not e-mailed yet.
+    /// The ends of the periods that are stored but not yet e-mailed.
     placed: Mutex<BTreeSet<TimeMs>>,
 }
 
@@ -82,7 +82,7 @@ impl Queue for ReportQueue {
                 again_in = Some(wait.min(limits::REPORT_RECHECK));
                 break;
             }
-            // The cursor may pass a failing period once a job row remembers it.
+            // The cursor may pass a failing period once a job row tracks it.
             next = id.row(&*rows, &job.item).and_then(|_| due.containing(end));
             jobs.push(job);
         }
@@ -129,11 +129,11 @@ impl ReportQueue {
         let folder = due.spec.folder.as_ref().filter(|_| !self.placed.lock().contains(&due.to));
         let is_mailed = !due.spec.email.is_empty();
         if is_mailed && folder.is_none() {
-            // Probing a server that is down should not cost a report.
+            // Connect first, so that probing a server that is down does not render a report.
             connect(self.sender.as_ref()).await?;
         }
         let files = self.render(due, job).await?;
-        // Placing moves the files.
+        // Read them first, because storing moves the files.
         let attachments = if is_mailed { Some(attachments(&files).await) } else { None };
         if let Some(folder) = folder {
             let (folder, prefix) = (report_dir(&self.context).join(folder), format!("{} ", due.name));

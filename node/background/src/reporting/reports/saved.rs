@@ -26,7 +26,7 @@ use crate::reporting::format::translator;
 use crate::reporting::saved::SavedReport;
 use crate::reporting::statements::site_language;
 
-/// Writes the file, with what a supervisor of this scope would see.
+/// Writes the file with a supervisor's visibility in this scope.
 pub(super) async fn render_file(
     context: &Arc<NodeContext>,
     due: &Due,
@@ -85,7 +85,7 @@ pub(super) async fn render_file(
     Ok(Ready { made: made?, name: due.file(), kind: content_type(format) })
 }
 
-/// Done on the result, because joins on a masked ID could use no index.
+/// Masks the result instead of the query, because joins on a masked ID could not use an index.
 fn hide_customer_ids(result: &mut QueryResult) {
     for row in &mut result.rows {
         for (name, value) in result.columns.iter().zip(row) {

@@ -1,4 +1,4 @@
-//! The monthly statement of a client company as a report: a page to print, and a sheet for Excel.
+//! A client's monthly statement as a scheduled report: printable HTML and an Excel workbook.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use strowger_service::clients::billing::BillingMonth;
 use super::{Due, Ready, export_with};
 use crate::reporting::statements::{self, StatementAudience, StatementFileFormat};
 
-/// Makes the files. Their readers are outside the house, so they do not tell what calls cost it.
+/// Renders the files. They go to the client, so internal costs are omitted.
 pub(super) async fn render_files(context: &Arc<NodeContext>, due: &Due) -> Result<Vec<Ready>, String> {
     let client = due.spec.client.as_ref();
     let client = client.ok_or("the report has no `client` set")?;

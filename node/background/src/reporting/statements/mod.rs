@@ -1,10 +1,9 @@
-//! The monthly statements of client companies: what an outsourcer's agents have done for each, and what that
-//! costs.
+//! Monthly client statements: the work that an outsourcer's agents did for each client, and its price.
 //!
-//! The sums come from the records of calls that ended in the month, by the prices that were in force when each
-//! ended. `strowger_model::statistics::statement` says how a record counts, for the sums as well as for the lists of calls
-//! behind them. A statement that is sent is kept first: another node that goes on after a death sends the same,
-//! and differences that come later can be told.
+//! Totals come from the CDRs of calls that ended in the month, at the prices in effect when each ended.
+//! `strowger_model::statistics::statement` defines how a CDR counts, for both the totals and their drill-down lists. A
+//! statement is committed before it is sent, so that a new leader sends the same one after a failover, and later
+//! differences can be reported.
 
 mod channels;
 mod page;
@@ -41,10 +40,10 @@ use crate::reporting::{limits, reports};
 
 pub use self::shown::StatementAudience;
 
-/// Statements are made from many records, so only a few are made at a time.
+/// Limits concurrency, since each statement reads a month of CDRs.
 static MAKING: Semaphore = Semaphore::const_new(limits::STATEMENTS_AT_ONCE);
 
-/// Adds up the calls of an excerpt. There are none if the site did not have the client company then.
+/// Aggregates the selected calls. The result is empty if the client did not exist in that month.
 fn reckon(rows: &dyn RowsRead, tenures: &Tenures, excerpt: StatementCalls) -> Statement {
     let excerpt = Arc::new(excerpt);
     let Some(last) = excerpt.terms.last() else {
@@ -76,26 +75,26 @@ fn reckon(rows: &dyn RowsRead, tenures: &Tenures, excerpt: StatementCalls) -> St
     }
 }
 
-/// A statement as it is now, with the one that was sent.
+/// A statement's current totals, with the version that was sent.
 #[derive(Clone, Debug)]
 pub struct GeneratedStatement {
     month: BillingMonth,
-    /// The client company as people read it.
+    /// The client's display name.
     title: String,
     /// The current site, for the addresses.
     site: Arc<Site>,
-    /// The sums, and when they were made; `None` if records of the month were deleted.
+    /// The generation time and totals; `None` if CDRs of the month were deleted.
     now: Option<(TimeMs, Statement)>,
-    /// The last of the records that were deleted, if that concerns the month.
+    /// The time up to which CDRs were deleted, if that affects this month.
     deleted_to: Option<TimeMs>,
     sent: Option<StatementRow>,
 }
 
 impl GeneratedStatement {
-    /// The sums that the records give, and when they were made.
+    /// The generation time and totals.
     ///
     /// # Errors
-    /// If records of the month were deleted: a client company is not to get a bill of the rest.
+    /// CDRs of the month were deleted, and a client must not get a partial bill.
     fn counted(&self) -> Result<(TimeMs, Statement), String> {
         let gone = "CDRs for this month were deleted by the retention policy";
         self.now.clone().ok_or_else(|| gone.to_owned())
@@ -105,7 +104,7 @@ impl GeneratedStatement {
         shown::statement(self, reader)
     }
 
-    /// Writes it into a file. Blocks for as long as the disk takes.
+    /// Writes the statement to a file. Blocking.
     pub fn write(&self, form: StatementFileFormat, reader: StatementAudience, path: &Path) -> Result<(), String> {
         let (statement, zone) = (self.view(reader), &self.month.zone);
         match form {
@@ -139,7 +138,7 @@ fn make_now(context: &NodeContext, month: BillingMonth) -> GeneratedStatement {
     let tenures = context.state.read().tenures(&month.tenant);
     let sums = reckon(&*rows, &tenures, excerpt);
     let sent = kept(&*rows, &month);
-    // Asked last, so that no record can have been deleted while they were read.
+    // Checked last, so that a deletion during the scan is detected.
     let state = context.state.read();
     let own = read_storage(&*rows, &month.tenant, &month.client).records_deleted_to;
     let deleted_to = state.meta.records_deleted_to.max(own);
@@ -154,13 +153,13 @@ fn make_now(context: &NodeContext, month: BillingMonth) -> GeneratedStatement {
     }
 }
 
-/// The statement of a month that was sent.
+/// The stored statement of a month, if it was sent.
 fn kept(rows: &dyn RowsRead, month: &BillingMonth) -> Option<StatementRow> {
     let key = statement_key(&month.tenant, &month.client, month.from);
     decode_row(&rows.get(Table::Statement, &key)?)
 }
 
-/// The statement that is sent again, without counting its calls anew.
+/// The stored statement for resending, without recalculation.
 fn again(context: &NodeContext, month: &BillingMonth) -> Option<GeneratedStatement> {
     let sent = kept(&*context.cluster.rows(), month)?;
     let state = context.state.read();
@@ -174,12 +173,12 @@ fn again(context: &NodeContext, month: &BillingMonth) -> Option<GeneratedStateme
     })
 }
 
-/// Makes the statement that is to be sent, and keeps it for all nodes. If one was kept before, that is the one.
+/// Generates the statement to send, and commits it. An already committed statement takes precedence.
 ///
 /// # Errors
-/// Why it cannot be made or kept: for example, records of the month may be gone.
+/// It cannot be generated or committed, for example because CDRs of the month were deleted.
 pub async fn finalise(context: &Arc<NodeContext>, month: BillingMonth) -> Result<GeneratedStatement, String> {
-    // While a mail server takes no letters, this comes again and again.
+    // This is retried repeatedly while the mail server is down.
     if let Some(made) = again(context, &month) {
         return Ok(made);
     }
@@ -198,7 +197,7 @@ pub async fn finalise(context: &Arc<NodeContext>, month: BillingMonth) -> Result
         let command = Command::Statement(row.clone());
         let keeping = context.commands.propose(&command, limits::COMMIT_DEADLINE);
         keeping.await.map_err(|why| why.to_string())?;
-        // Another node may have been faster.
+        // Another node may have committed first.
         made.sent = kept(&*context.cluster.rows(), &made.month).or(Some(row));
     }
     let sent = made.sent.as_ref();
@@ -207,12 +206,12 @@ pub async fn finalise(context: &Arc<NodeContext>, month: BillingMonth) -> Result
 }
 
 named_enum! {
-    /// The form of a file with a statement. The name is also the file extension.
+    /// A statement's file format. The name is also the file extension.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum StatementFileFormat {
-        /// A page to print (HTML).
+        /// Printable HTML.
         Page = "html",
-        /// A sheet for Excel.
+        /// An Excel workbook.
         Sheet = "xlsx",
     }
 }
@@ -226,7 +225,7 @@ impl StatementFileFormat {
     }
 }
 
-/// The language of a house: that of its country.
+/// The site's language, derived from its country code.
 pub fn site_language(state: &State) -> Language {
     let mut sites = state.sites.values();
     match sites.next() {

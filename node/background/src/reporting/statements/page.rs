@@ -1,4 +1,4 @@
-//! A statement as one page to print: a file that needs no other, set for A4.
+//! Renders a statement as one self-contained HTML page for A4 printing.
 
 use jiff::tz::TimeZone;
 use minijinja::value::{Serde, Value};
@@ -10,14 +10,13 @@ use strowger_model::ivr::speech::Language;
 use super::shown::{format_time, format_value};
 use super::words::{LABELS, label, translate};
 
-/// Names and outcomes may have any signs. The ending `.html` lets the engine write them as text.
+/// The `.html` extension enables auto-escaping, since names and outcomes may contain any character.
 const NAME: &str = "page.html";
 
-/// The parts of a statement that have figures, in their order.
+/// The sections of a statement that have metrics, in order.
 pub(super) const PARTS: [&str; 10] =
     ["volume", "service", "work", "quality", "outcomes", "chat", "sms", "connector", "email", "fax"];
 
-/// The page as HTML.
 pub(super) fn render(statement: &Statement, language: Language, zone: &TimeZone) -> Result<String, Error> {
     let words = LABELS.iter();
     let words = words.map(|(name, words)| ((*name).to_owned(), translate(*words, language).into()));

@@ -1,4 +1,4 @@
-//! A statement as one sheet for Excel. Its cells are numbers, so that it can be reckoned with.
+//! Renders a statement as an Excel worksheet. Values are numeric cells, so that formulas can use them.
 
 use std::path::Path;
 
@@ -11,10 +11,10 @@ use super::page::PARTS;
 use super::shown::format_time;
 use super::words::label;
 
-/// The paper of the sheet as Excel numbers it: A4.
+/// Excel's paper size code for A4.
 const A4: u8 = 9;
 
-/// The sheet, and the next row.
+/// A worksheet with a row cursor and cell formats.
 struct Rows<'s> {
     sheet: &'s mut Worksheet,
     row: u32,
@@ -64,7 +64,7 @@ fn fill(sheet: &mut Worksheet, statement: &Statement, language: Language, zone: 
     Ok(())
 }
 
-/// A number of the interface as Excel counts. It has no more than this of anything.
+/// Converts an API value to an Excel number, saturating at `u32::MAX`.
 fn number(value: u64) -> f64 {
     f64::from(u32::try_from(value).unwrap_or(u32::MAX))
 }

@@ -1,4 +1,4 @@
-//! A statement as the interface, the page and the sheet show it.
+//! Builds the statement view that the API, HTML page and worksheet share.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -19,7 +19,7 @@ use super::GeneratedStatement;
 use super::words::{LINES, label, unit};
 use crate::reporting::limits;
 
-/// Hundredths of the currency, in millionths.
+/// One hundredth of a currency unit, in millionths.
 const HUNDREDTH: u64 = 10_000;
 
 /// The reader of a statement.
@@ -27,17 +27,17 @@ const HUNDREDTH: u64 = 10_000;
 pub struct StatementAudience {
     /// The language of titles and explanations.
     pub language: Language,
-    /// True for the house itself, which sees what calls cost it.
+    /// True for the outsourcer's own staff, who may see internal costs.
     pub sees_costs: bool,
 }
 
-/// An amount of money, rounded to the hundredth; a half is rounded up.
+/// Formats an amount, rounded half up to two decimals.
 fn rounded(millionths: u64) -> String {
     let hundredths = millionths.saturating_add(HUNDREDTH / 2) / HUNDREDTH;
     format_amount(hundredths.saturating_mul(HUNDREDTH))
 }
 
-/// A number as people read it.
+/// Formats a metric for display.
 pub(super) fn format_value(value: Option<u64>, unit: &str) -> String {
     match (value, unit) {
         (None, _) => "–".to_owned(),
@@ -47,7 +47,7 @@ pub(super) fn format_value(value: Option<u64>, unit: &str) -> String {
     }
 }
 
-/// Where exactly the calls of a figure are listed.
+/// The API path that lists the calls behind a metric.
 fn list(month: &BillingMonth, figure: Figure, outcome: Option<&str>) -> String {
     let mut path = "/v1/cdrs?client=".to_owned();
     escape(month.client.as_str(), &mut path);
@@ -72,7 +72,7 @@ pub(super) fn statement(made: &GeneratedStatement, reader: StatementAudience) ->
         month: month.name(),
         from_at: month.from.into(),
         to_at: month.to.into(),
-        // Numbers that were made later are those of the whole month.
+        // Totals generated after the month's end cover all of it.
         is_over: made_at.is_none_or(|at| at >= month.to),
         made_at: made_at.map(Into::into).unwrap_or_default(),
         deleted_to_at: made.deleted_to.map(|at| at.min(month.to).into()),
@@ -83,7 +83,7 @@ pub(super) fn statement(made: &GeneratedStatement, reader: StatementAudience) ->
     let Some(sums) = sums else {
         return shown;
     };
-    // Without records there is nothing to open.
+    // Without CDRs, there is nothing to link to.
     let has_records = made.deleted_to.is_none();
     let calls = |figure: Figure, outcome: Option<&str>| has_records.then(|| list(month, figure, outcome));
     shown.currency.clone_from(&sums.currency);
@@ -159,7 +159,7 @@ fn figures_of(
         .collect()
 }
 
-/// Outcomes, the most frequent first, and last the contacts without one.
+/// Outcomes by descending frequency, followed by the contacts without an outcome.
 fn outcomes_of(
     sums: &Statement,
     language: Language,
@@ -215,7 +215,7 @@ fn charge_of(
     }
 }
 
-/// The numbers that differ between what was sent and what holds now.
+/// The values that differ between the sent statement and the current totals.
 fn changes(sent: &Statement, now: &Statement, language: Language) -> Vec<StatementChange> {
     let change = |title: String, sent: String, now: String| {
         let is_other = sent != now;
@@ -241,7 +241,7 @@ fn changes(sent: &Statement, now: &Statement, language: Language) -> Vec<Stateme
     lines.chain(quality).chain(outcomes).chain(total).collect()
 }
 
-/// A time as pages show it: by the clock of the site.
+/// Formats a time in the site's time zone.
 pub(super) fn format_time(time: &str, zone: &TimeZone) -> String {
     let time = strowger_analytics::statistics::parse_time(time, zone);
     time.map_or_else(String::new, |time| strowger_analytics::statistics::format_time(time, zone, "%Y-%m-%d %H:%M"))

@@ -1,4 +1,4 @@
-//! Statements over records in memory, compared with the lists of calls to which they lead.
+//! Statements over in-memory CDRs, checked against their drill-down lists.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,6 @@ use super::*;
 const MINUTE: u64 = 60_000;
 const DAY: u64 = 24 * 60 * MINUTE;
 
-/// Rows in memory.
 #[derive(Default)]
 struct Kept(BTreeMap<(Table, Vec<u8>), Vec<u8>>);
 
@@ -38,7 +37,7 @@ impl RowsRead for Kept {
     }
 }
 
-/// Acme pays this for a call.
+/// A site in which Acme pays this price per call.
 fn site(call: &str) -> Site {
     let text = r#"[cluster]
 service_addresses = ["192.0.2.1"]
@@ -68,7 +67,7 @@ client = "acme"
     read.expect("a valid site").site
 }
 
-/// Facts of a call that ended then: each number stands for another course.
+/// The events of a call that ended at `ended_at`, for one of nine scenarios.
 fn facts(course: u64, ended_at: u64) -> Value {
     let fact = |ago: u64, fact: Value| json!({ "at": ended_at - ago, "queue": "main", "fact": fact });
     let entered = fact(2 * MINUTE, json!("Entered"));
@@ -96,8 +95,8 @@ fn facts(course: u64, ended_at: u64) -> Value {
     }
 }
 
-/// Nine calls a day from the middle of October to the middle of December, every seventh of them for
-/// somebody else. The price of a call rises within November.
+/// Nine calls a day from mid-October to mid-December, every seventh for another client. The price per call rises during
+/// November.
 fn exchange() -> (Kept, BillingMonth) {
     let zone = TimeZone::UTC;
     let day = |text: &str| strowger_analytics::statistics::parse_time(text, &zone).expect("a day");
@@ -148,7 +147,7 @@ fn exchange() -> (Kept, BillingMonth) {
     (rows, month)
 }
 
-/// The records that the link behind a figure lists.
+/// The CDRs in a metric's drill-down list.
 fn listed(rows: &Kept, month: &BillingMonth, figure: StatementFigure, outcome: Option<&str>) -> Vec<CdrRow> {
     let filter = CdrSearchFilter {
         client: Some("acme".to_owned()),
@@ -208,7 +207,7 @@ fn every_figure_equals_the_records_behind_it() {
     assert_eq!(left.map(|one| sums.count(one)).iter().sum::<u64>(), offered);
 }
 
-/// The statement of November as it was made at a time.
+/// November's statement, generated at `at`.
 fn november(at: &str) -> GeneratedStatement {
     let (rows, month) = exchange();
     let at = strowger_analytics::statistics::parse_time(at, &month.zone).expect("a time");
@@ -246,7 +245,7 @@ fn a_statement_says_what_has_changed_since_it_was_sent() {
     let titles: Vec<&str> = changes.iter().map(|one| one.title.as_str()).collect();
     assert_eq!(titles, ["order"]);
 
-    // Without its records, the month has the numbers that were sent, and none without those.
+    // Without CDRs, the statement falls back to the sent totals, or else has none.
     (made.now, made.deleted_to) = (None, Some(made.month.from));
     assert!(made.counted().is_err(), "nobody gets a bill of the rest");
     let shown = made.view(HOUSE);
@@ -303,7 +302,7 @@ fn a_month_is_named_by_the_clock_of_the_site() {
     state.sites.insert(Arc::new(row));
     let now = TimeMs(1_793_462_400_000);
     let month = |text: &str| BillingMonth::parse(&state, &"acme".into(), text, now);
-    // 2026-11-01, midnight there.
+    // 2026-11-01, local midnight.
     for text in ["now", "2026-11"] {
         let found = month(text).expect(text);
         assert_eq!((found.from, found.name()), (now, "2026-11".to_owned()));
@@ -322,7 +321,7 @@ fn a_move_below_level_3_is_billed_the_same_after_a_later_one() {
         let tally = StatsCounters { handled, ..StatsCounters::default() };
         rows.0.insert((Table::Interval, key), encode_row(&tally));
     }
-    // Version 2 gave the queue to zeta, and version 3 is the first change that shares record.
+    // Version 2 moved the queue to zeta; ownership periods are recorded only from version 3.
     let mut excerpt = StatementCalls::read(&rows, &month, None);
     excerpt.terms[1].client.queues.clear();
     let owners = json!({"since_version": 3, "periods": [[0, ["zeta", 0]], [9, ["acme", 0]]]});

@@ -1,4 +1,4 @@
-//! The lines of a statement, and its words in English and Chinese.
+//! The line definitions of a statement, and its English and Chinese labels.
 
 use LineValue::{Calls, Ms, Share};
 use StatementFigure as Figure;
@@ -11,25 +11,25 @@ use strowger_model::statistics::tally::Formula;
 
 use crate::reporting::format::{channel, translator};
 
-/// The number of a line.
+/// The source of a line's value.
 #[derive(Clone, Copy)]
 pub(super) enum LineValue {
-    /// As many calls.
+    /// A call count.
     Calls(StatementFigure),
-    /// A length of time, ms, with its name.
+    /// A duration in ms, with its API name.
     Ms(&'static str, fn(&Statement) -> Option<u64>),
-    /// Thousandths, with their name.
+    /// A per-mille ratio, with its API name.
     Share(&'static str, fn(&Statement) -> Option<u64>),
 }
 
-/// A title, and how the number is counted.
+/// A title and a definition, or a label in both languages.
 type Texts = [&'static str; 2];
 
 pub(super) struct LineDefinition {
-    /// The part of the statement in which it stands.
+    /// The statement section that contains it.
     pub(super) part: &'static str,
     pub(super) value: LineValue,
-    /// `None` for one that has the words of the figures.
+    /// `None` to use the text in `STAT_DEFINITIONS`.
     english: Option<Texts>,
     chinese: Texts,
 }
@@ -38,7 +38,7 @@ const fn line(part: &'static str, value: LineValue, english: Option<Texts>, chin
     LineDefinition { part, value, english, chinese }
 }
 
-/// All lines, in their order. Outcomes and money have lines of their own.
+/// All lines, in order. Outcomes and charges are listed separately.
 #[rustfmt::skip]
 pub(super) const LINES: &[LineDefinition] = &[
     line("volume", Calls(Figure::Calls),
@@ -101,7 +101,7 @@ fn goal(statement: &Statement) -> Option<u64> {
 }
 
 impl LineDefinition {
-    /// Its name in the interface.
+    /// The line's name in the API.
     pub(super) fn name(&self) -> &'static str {
         match self.value {
             LineValue::Calls(figure) => figure.as_str(),
@@ -109,7 +109,7 @@ impl LineDefinition {
         }
     }
 
-    /// The unit of its number, as the interface names it.
+    /// The unit's name in the API.
     pub(super) fn unit(&self) -> &'static str {
         match self.value {
             LineValue::Calls(_) => "calls",
@@ -125,7 +125,6 @@ impl LineDefinition {
         }
     }
 
-    /// Its title, and how it is counted.
     pub(super) fn title_and_method(&self, language: Language, agreed: &SlaSpec) -> [String; 2] {
         let usual = || {
             let known = MEANINGS.iter().find(|one| one.field == self.name());
@@ -143,7 +142,7 @@ impl LineDefinition {
     }
 }
 
-/// The formula of the service level.
+/// Describes the service level formula.
 fn level(language: Language, agreed: &SlaSpec) -> String {
     let seconds = agreed.sl_ms / 1_000;
     match (language, agreed.sl_formula) {
@@ -189,7 +188,7 @@ pub(super) fn translate([english, chinese]: Texts, language: Language) -> String
     translator(language)(english, chinese).to_owned()
 }
 
-/// The words of pages and sheets around the numbers, by name.
+/// Static labels of the HTML page and worksheet, by key.
 #[rustfmt::skip]
 pub(super) const LABELS: &[(&str, [&str; 2])] = &[
     ("heading", ["Monthly statement", "月度服务账单"]),

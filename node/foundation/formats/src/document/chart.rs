@@ -13,11 +13,11 @@ const HEIGHT: f64 = 200.0;
 const STEPS: u8 = 4;
 /// Labels that fit on the horizontal axis.
 const LABELS_MAX: usize = 12;
-/// The same if they are slanted.
+/// Slanted labels that fit on the horizontal axis.
 const SLANTED_LABELS_MAX: usize = 60;
-/// The length at which a slanted label is cut.
+/// The width at which a slanted label is truncated.
 const SLANTED_WIDTH_MAX: f64 = 170.0;
-/// The mean width of a Latin letter in a label.
+/// The mean width of a Latin character in a label.
 const LETTER_WIDTH: f64 = 6.5;
 
 /// How a series is drawn.
@@ -120,7 +120,7 @@ impl Chart {
         Self { shows_title: false, ..self }
     }
 
-    /// The length of the longest label, if they are slanted.
+    /// The width of the longest label, if labels are slanted.
     fn slanted_width(&self) -> Option<f64> {
         let widths = self.labels.iter().map(|label| label.chars().map(letter_width).sum::<f64>());
         let widest = widths.fold(0.0, f64::max);
@@ -309,7 +309,7 @@ impl Axis {
     }
 }
 
-/// Shortens a label to about `width`; its tooltip has all of it.
+/// Truncates a label to about `width`; its tooltip shows the full text.
 fn shorten(label: &str, width: f64) -> String {
     let mut used = 0.0;
     let fits = |letter: &char| {

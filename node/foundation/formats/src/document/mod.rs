@@ -1,7 +1,7 @@
-//! Self-contained HTML documents with key figures, tables and SVG charts.
+//! Self-contained HTML documents with KPIs, tables and SVG charts.
 //!
-//! A document has no scripts and needs no other file, so it can be served, e-mailed or printed. All text is
-//! escaped. This crate knows nothing of calls, so offline commands can use it too.
+//! A document has no scripts and needs no other file, so it can be served, e-mailed or printed. All text is escaped.
+//! This crate is independent of call handling, so offline commands can use it too.
 
 mod chart;
 
@@ -24,7 +24,6 @@ pub struct Document {
     pub language: &'static str,
     /// The main heading.
     pub title: String,
-    /// The line below it.
     pub subtitle: String,
     /// Links to other pages.
     pub navigation: Vec<Cell>,
@@ -50,7 +49,7 @@ impl Document {
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Section {
     pub title: String,
-    /// Key figures.
+    /// KPI tiles.
     pub tiles: Vec<Tile>,
     pub charts: Vec<Chart>,
     /// Tables; those without rows are omitted.
@@ -71,7 +70,7 @@ impl Section {
     }
 }
 
-/// A key figure.
+/// A KPI tile.
 #[derive(Clone, Debug, Serialize)]
 pub struct Tile {
     pub label: String,
@@ -89,7 +88,7 @@ pub struct Table {
     /// How many leading columns are left-aligned; the others hold numbers.
     pub text_columns: usize,
     pub rows: Vec<Vec<Cell>>,
-    /// The reader has to expand it.
+    /// Collapsed until the reader expands it.
     pub is_collapsed: bool,
 }
 

@@ -1,4 +1,4 @@
-//! The text of single cells: formula guards, booleans, placeholders and lists of phone numbers.
+//! Cell-level parsing: formula guards, booleans, placeholders and lists of phone numbers.
 
 use crate::table::date::{self, DateOrder};
 use crate::table::fold;
@@ -32,7 +32,7 @@ pub(crate) fn unguard(text: &str) -> &str {
     guarded.or(formula.filter(|rest| !rest.contains('"'))).unwrap_or(text)
 }
 
-/// Yes or no, in several languages.
+/// Parses yes or no, in several languages.
 pub fn parse_bool(text: &str) -> Option<bool> {
     match text.trim().to_lowercase().as_str() {
         "yes" | "y" | "true" | "1" | "x" | "ja" | "wahr" | "oui" | "vrai" | "是" | "有" | "对" | "✓" => Some(true),
@@ -41,7 +41,7 @@ pub fn parse_bool(text: &str) -> Option<bool> {
     }
 }
 
-/// True for what people write instead of leaving a cell empty.
+/// True for filler such as `n/a` that stands for an empty cell.
 pub fn is_placeholder(text: &str) -> bool {
     let words = ["", "na", "nan", "none", "null", "unknown", "ka", "keine", "unbekannt", "无"];
     !text.starts_with('#') && words.contains(&fold(text).as_str())
@@ -118,7 +118,7 @@ fn split_long(text: &str, separator: &str) -> Vec<String> {
     pieces
 }
 
-/// The start of a value, for a message.
+/// Truncates a value for an error message.
 pub fn excerpt(text: &str) -> String {
     text.chars().take(40).collect()
 }

@@ -1,4 +1,4 @@
-//! Tables of customers and records: the headings that other products use, and rows as the API takes them.
+//! Customer and record imports: recognises other products' headings, and converts rows to API requests.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,7 @@ const COUNTRY_CODE: &str = "phonecode countrycode dialcode callingcode ländervo
 const AREA_CODE: &str = "areacode npa vorwahl 区号";
 const FULL_NAME: &str = "fullname customername contactname displayname kundenname 姓名 客户姓名 客户名称 名称";
 const LAST_NAME: &str = "lastname surname familyname nachname familienname 姓";
-/// Parts of the name. The dot keeps them apart from a site's own fields.
+/// Parts of the name. The dot prevents collisions with a site's custom fields.
 const FIRST: &str = "name.first";
 const MIDDLE: &str = "name.middle";
 
@@ -137,7 +137,7 @@ pub fn customer_schema(kind: &Kind) -> Schema {
     Schema { keeps_unknown: true, adjust: Some(keep_name_parts), ..schema_with(built_in, &kind.fields) }
 }
 
-/// With both a full and a last name, the former may be a company's, so the parts stay fields of their own.
+/// If there is both a full and a last name, the former may be a company's, so the name parts remain separate fields.
 fn keep_name_parts(headings: &[String], fields: &mut [Option<String>]) {
     let is_spare =
         |(heading, field): (&String, &Option<String>)| is_one_of(LAST_NAME, heading) && field.as_ref() == Some(heading);
@@ -162,7 +162,7 @@ pub fn full_name(first: &str, middle: &str, last: &str) -> String {
     }
 }
 
-/// The field of each column of a table of customers.
+/// Maps the columns of a customer table to fields.
 #[derive(Clone, Debug)]
 pub struct CustomerColumns {
     fields: Vec<Option<String>>,
@@ -206,7 +206,7 @@ impl CustomerColumns {
         names.map(str::to_owned).collect()
     }
 
-    /// The customer in a row.
+    /// Parses the customer in a row.
     pub fn line(&self, row: &Row) -> Result<CustomerLine, String> {
         check(row, self.fields.len())?;
         let mut line = CustomerLine { line: row.line, ..CustomerLine::default() };
@@ -235,7 +235,7 @@ impl CustomerColumns {
     }
 }
 
-/// The record in a row of a table that was opened with [`record_schema`].
+/// Parses the record in a row of a table that was opened with [`record_schema`].
 pub fn record_line(table: &Table, row: &Row) -> Result<RecordLine, String> {
     check(row, table.columns.len())?;
     let mut line = RecordLine { line: row.line, ..RecordLine::default() };

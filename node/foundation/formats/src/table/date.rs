@@ -1,4 +1,4 @@
-//! Dates and times as people and spreadsheets write them.
+//! Parses dates and times in common human and spreadsheet formats.
 
 use jiff::civil::{Date, Time};
 
@@ -33,7 +33,7 @@ const WEEKDAYS: &str = "monday tuesday wednesday thursday friday saturday sunday
 /// Two-digit years below this are in the 2000s.
 const CENTURY_PIVOT: i16 = 50;
 
-/// The date, and the time of day that follows it as written (possibly empty).
+/// Parses the date, and returns it with the unparsed time of day that follows (possibly empty).
 pub fn parse(text: &str, order: DateOrder) -> Option<(Date, &str)> {
     let hour = text.split_once(':').map(|(before, _)| before.trim_end_matches(|char: char| char.is_ascii_digit()));
     let (day, time) = text.split_at(hour.unwrap_or(text).len());
@@ -68,7 +68,7 @@ pub fn parse(text: &str, order: DateOrder) -> Option<(Date, &str)> {
     Some((Date::new(year, month, day.parse().ok()?).ok()?, time))
 }
 
-/// The date and any time in ISO 8601. A time in an unknown form, or with a UTC offset, is kept as written.
+/// Converts the date and any time to ISO 8601. A time in an unknown format, or with a UTC offset, is left unchanged.
 pub fn normalize(text: &str, order: DateOrder) -> Option<String> {
     let (date, time) = parse(text, order)?;
     if time.is_empty() {

@@ -11,7 +11,7 @@ use crate::table::{Error, Row, limits};
 pub struct Delimited {
     lines: Lines,
     separator: char,
-    /// Lines that were read in search of a closing quote.
+    /// Lookahead lines, read while searching for a closing quote.
     ahead: VecDeque<(u64, String)>,
 }
 

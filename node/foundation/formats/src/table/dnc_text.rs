@@ -76,7 +76,7 @@ enum Phrase {
     /// A request that a time can restrict.
     Request,
     Removal,
-    /// Never more than doubtful.
+    /// At most flags the row for review.
     Hint,
 }
 
@@ -95,7 +95,7 @@ fn expand(pattern: &str) -> Vec<String> {
     })
 }
 
-/// The strictest mark in a text. Outside notes, a label counts only at the end of a clause, and is doubtful.
+/// The strongest DNC mark in a text. Outside notes, a label counts only at the end of a clause, and is ambiguous.
 pub(crate) fn mark_in(text: &str, is_note: bool) -> Option<Mark> {
     if !text.contains(char::is_alphabetic) {
         return None;

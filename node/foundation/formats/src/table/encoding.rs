@@ -11,7 +11,7 @@ use crate::table::{Error, Locale, Source, limits};
 /// Marks undecodable bytes. Unlike U+FFFD, a valid file does not contain it.
 pub const MALFORMED: char = '\u{ffff}';
 
-/// Bytes of non-ASCII text that detection looks at.
+/// Bytes of non-ASCII text that are sampled for detection.
 const EVIDENCE_BYTES: usize = 1 << 18;
 
 /// Bytes that are common accented letters in Mac Roman, and rare or unassigned in Windows-1252.

@@ -7,7 +7,7 @@ use encoding_rs::Encoding;
 use crate::table::source::{Grid, NUMERIC};
 use crate::table::{Options, Row, Schema, Source, cell, fold, limits};
 
-/// Bytes of a cell that can still be a heading.
+/// Maximum size of a cell that can be a heading.
 const HEADING_BYTES: usize = 256;
 
 pub const SEPARATORS: [char; 4] = ['|', '\t', ';', ','];
@@ -18,11 +18,11 @@ pub struct Header {
     pub row: Option<Row>,
     /// The rows above it.
     pub titles: Vec<Row>,
-    /// How many of its headings the schema knows.
+    /// The number of its headings that match the schema.
     pub known: usize,
 }
 
-/// The text, split at the separator that yields the most known headings, or else the most regular rows.
+/// Splits the text at the separator that yields the most known headings, or else the most regular rows.
 pub fn detect_delimiter(source: &Source, encoding: &'static Encoding, schema: &Schema, options: &Options) -> Grid {
     let grid = |separator| Grid::Text { source: source.clone(), encoding, separator };
     // The last of equally good separators wins.
@@ -79,7 +79,7 @@ pub fn find(grid: &Grid, schema: &Schema, options: &Options) -> Header {
     Header { row: rows.pop(), titles: rows, known }
 }
 
-/// The header's cells, plus one if the data rows end with a separator and the header does not.
+/// The header's cell count, plus one if the data rows end with a separator and the header does not.
 pub fn written_width(grid: &Grid, header: Option<&Row>) -> usize {
     let Some(header) = header else {
         return 0;

@@ -1,4 +1,4 @@
-//! The statuses and do-not-call marks of lead files. Word lists are in the form of [`crate::table::fold`].
+//! The statuses and do-not-call marks of lead files. Word lists are normalised as by [`crate::table::fold`].
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
@@ -13,21 +13,21 @@ const DIAL: &str = "new queue a aa am al b ab n na drop xdrop pdrop adct pu eri 
     maxcal qvmail newlead open active pending fresh due todo notcalled notcontacted opennotcontacted noanswer busy \
     machine answeringmachine voicemail callback retry abandoned failed neu offen 新 未联系 未接 忙";
 
-/// The same for finished leads. `CBHOLD` and `INCALL` belong to an agent of the other dialer, and are in neither list.
+/// Statuses of finished leads. `CBHOLD` and `INCALL` belong to an agent of the other dialer, and are in neither list.
 const FINISHED: &str = "sale ni np dec dc adc xfer afax pm svyext svyvm svyhu svyrec svyclm mlinat lsmerg wn dup sold \
     salemade won lost closed closedwon closedlost converted done complete completed finished answered reached sent \
     dropped notinterested nointerest declined declinedsale refused disconnected disconnectednumber wrongnumber badnumber \
     invalid invalidnumber deceased duplicate erledigt verkauft keininteresse 成交 已成交 已完成 空号 无意向";
 
-/// Phrases that ask for no calls, besides [`crm::DO_NOT_CALL`].
+/// Do-not-call phrases, besides [`crm::DO_NOT_CALL`].
 const DNC: &str = "dncl dncc dncw qdnc dnd dontcall dontcontact donotcallagain donotcalllist dnclist donotdial donotring \
     donotdisturb nevercall stopcalling optout optedout optouts unsubscribe unsubscribed blacklist blacklisted \
     robinsonliste sperrliste werbesperre nichtmehranrufen nepasappeler nollamar 黑名单 请勿来电 免打扰";
 
-/// Words that do so only as a whole status or heading.
+/// Words that mean do-not-call only as a whole status or heading.
 const DNC_ALONE: &str = "nocall nocalls never stop remove suppress suppressed suppression tps ctps robinson gesperrt";
 
-/// Values of a consent column that give no consent, besides a no.
+/// Values of a consent column that mean no consent, besides a plain no.
 const NO_CONSENT: &str =
     "f revoked withdrawn denied declined refused expired pending missing notgiven widerrufen 不同意";
 
@@ -56,20 +56,20 @@ pub(crate) fn is_dnc_phrase(folded: &str) -> bool {
     PHRASES.contains(folded)
 }
 
-/// True if free text asks for no calls.
+/// True if free text contains a do-not-call request.
 pub fn mentions_dnc(text: &str) -> bool {
     mark_in(text, true) == Some(Mark::Dnc)
 }
 
-/// What a cell says against calling its row.
+/// The strength of a cell's do-not-call indication.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Mark {
-    /// The row is rejected until the user decides.
+    /// Ambiguous: the row is rejected until the user decides.
     Doubtful,
     Dnc,
 }
 
-/// What a status means; `None` if it is unknown.
+/// Classifies a status; `None` if it is unknown.
 pub fn treatment_of(status: &str) -> Option<LeadTreatment> {
     let folded = fold(status);
     if is_in(DIAL, &folded) || cell::is_placeholder(status) {
@@ -83,29 +83,30 @@ pub fn treatment_of(status: &str) -> Option<LeadTreatment> {
     }
 }
 
-/// How a column can mark its row do-not-call.
+/// How a column can flag its row as do-not-call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DncColumn {
-    /// By anything but a clear no.
+    /// A DNC flag: any value but a clear no sets it.
     Flag,
-    /// By a clear no.
+    /// A permission to call: a clear no means DNC.
     Permission,
-    /// By a phrase within its text.
+    /// Free text, which is searched for DNC phrases.
     Notes,
-    /// By a request beside the person's name.
+    /// A name, which may have a DNC request appended.
     Name,
-    /// Missing consent makes the row doubtful.
+    /// Missing consent flags the row for review.
     Consent,
-    /// A flag such as `Litigator` makes the row doubtful.
+    /// A flag such as `Litigator` flags the row for review.
     Risk,
-    /// By a cell that is only such a phrase. A request within other text is doubtful, and "DNC Holdings" is no mark.
+    /// The whole cell must be a DNC phrase. A request within other text is ambiguous, and "DNC Holdings" does not
+    /// match.
     Other,
-    /// It concerns another channel.
+    /// An opt-out for another channel, such as e-mail.
     Unrelated,
 }
 
 impl DncColumn {
-    /// The kind of column that a heading denotes.
+    /// Classifies a column by its heading.
     pub fn of(heading: &str) -> Self {
         let folded = fold(heading);
         let has_any = |words: &str| words.split(' ').any(|word| folded.contains(word));
@@ -138,7 +139,7 @@ impl DncColumn {
         }
     }
 
-    /// True if this cell marks its row.
+    /// True if this cell flags its row as DNC.
     pub fn is_marked(self, text: &str) -> bool {
         match self {
             Self::Flag => {
@@ -154,7 +155,7 @@ impl DncColumn {
         }
     }
 
-    /// Why an unmarked row must not be dialled without the user's decision, if this cell gives a reason.
+    /// The reason, if any, why this cell requires the user's review before an unmarked row is dialled.
     pub fn doubt(self, heading: &str, text: &str) -> Option<String> {
         let lacks_consent = || {
             cell::parse_bool(text).map_or_else(

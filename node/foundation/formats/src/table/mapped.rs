@@ -20,7 +20,7 @@ const TOTALS: [&str; 8] = ["total", "totals", "grandtotal", "sum", "summe", "ges
 /// The site's locale, and the user's overrides of what is otherwise detected.
 #[derive(Clone, Debug, Default)]
 pub struct Options {
-    /// Decides what the file leaves open.
+    /// Resolves ambiguous dates and numbers.
     pub locale: Locale,
     /// An encoding label, such as `gb18030`.
     pub encoding: Option<String>,
@@ -34,7 +34,7 @@ pub struct Options {
     pub decimal_mark: Option<char>,
 }
 
-/// How a column was understood.
+/// How a column was interpreted.
 #[derive(Clone, Debug, Default)]
 pub struct Column {
     /// As in the file, or `column 3` if it has none.
@@ -73,7 +73,7 @@ impl Row {
 #[derive(Debug)]
 pub struct Table {
     pub columns: Vec<Column>,
-    /// What was assumed or skipped, for the user to read.
+    /// Assumptions and skipped content, for the user.
     pub notes: Vec<String>,
     /// The rows above the header.
     pub titles: Vec<Row>,
@@ -85,7 +85,7 @@ pub struct Table {
     grid: Grid,
     locale: Locale,
     is_reject_file: bool,
-    /// The cells of a regular row, including trailing empty ones.
+    /// The cell count of a regular row, including trailing empty cells.
     written_width: usize,
     last_line: u64,
 }
@@ -321,7 +321,7 @@ impl Table {
         cells.map(|(_, text)| text.as_str())
     }
 
-    /// The first of them.
+    /// The first non-empty cell of a field.
     pub fn value<'r>(&self, row: &'r Row, field: &str) -> Option<&'r str> {
         self.values(row, field).next()
     }
@@ -352,7 +352,7 @@ impl Table {
         ignored.map(|column| column.heading.as_str()).collect()
     }
 
-    /// Lines that tell the user how the table was understood.
+    /// A summary of how the table was interpreted, for the user.
     pub fn report(&self) -> Vec<String> {
         let mut lines: Vec<String> = self.sheet.iter().map(|name| format!("sheet \"{name}\"")).collect();
         for column in self.columns.iter().filter(|column| column.has_data) {
@@ -369,7 +369,7 @@ impl Table {
 }
 
 impl Column {
-    /// Text that is no date or number in any notation stays as it is, for the caller to judge.
+    /// Text that is not a date or number in any notation is left unchanged, for the caller to validate.
     fn normalize(&self, text: &mut String, locale: &Locale) -> Result<(), String> {
         if let Some(digits) = text.strip_prefix(NUMERIC) {
             *text = match self.form {

@@ -1,8 +1,8 @@
-//! The one reader for tables that people import: delimited text, Excel workbooks and vCards.
+//! The shared reader for imported tables: delimited text, Excel workbooks and vCards.
 //!
 //! [`Table::open`] finds the header, matches it against a [`Schema`], and scans the whole file. So limits are enforced,
-//! and each column's date order and decimal mark are settled, before the caller sees the first row. Text is streamed;
-//! workbooks and vCards are held in memory.
+//! and each column's date order and decimal mark are determined, before the caller sees the first row. Text is
+//! streamed; workbooks and vCards are held in memory.
 
 pub mod cell;
 pub mod crm;
@@ -31,14 +31,14 @@ pub use self::raw::RawTable;
 pub use self::schema::{CellFormat, Field, Schema, fold};
 pub use self::source::Source;
 
-/// Why a whole table cannot be read. A problem with one row is in [`Row::error`].
+/// An error that makes the whole table unreadable. Per-row errors are in [`Row::error`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Error {
     /// The line, counted from 1.
     pub line: Option<u64>,
     /// The cause.
     pub what: String,
-    /// What to do.
+    /// The suggested remedy.
     pub next: String,
 }
 

@@ -1,4 +1,5 @@
-//! Settles a column's date order or decimal mark: by option, else by unambiguous cells, else by the site's locale.
+//! Infers a column's date order or decimal mark: from an option, else from unambiguous cells, else from the site's
+//! locale.
 
 use crate::table::cell::excerpt;
 use crate::table::date::{self, DateOrder};
@@ -19,7 +20,7 @@ const SWEDEN: &str = "46";
 /// Switzerland uses both decimal marks, depending on the language.
 const SWITZERLAND: &str = "41";
 
-/// Where the site is.
+/// The site's country and time zone.
 #[derive(Clone, Debug, Default)]
 pub struct Locale {
     /// The calling code, such as `49`; empty if unknown.
@@ -136,7 +137,7 @@ fn date_delimiter(text: &str) -> Option<char> {
     text.chars().skip_while(|char| !char.is_numeric()).find(|char| !char.is_numeric())
 }
 
-/// What a whole file says about its notation.
+/// File-wide evidence about the notation.
 pub(crate) struct Dialect {
     separator: Option<char>,
     /// [`Evidence::proven`] of all columns.
@@ -182,14 +183,14 @@ impl Dialect {
     }
 }
 
-/// What the cells of one column say about its notation.
+/// One column's evidence about its notation.
 pub(crate) struct Evidence {
     form: CellFormat,
     /// Each notation, with the first line that rules it out.
     candidates: Vec<(Notation, Option<u64>)>,
     /// The first cell whose value depends on the notation.
     ambiguous: Option<(u64, String)>,
-    /// The notations that are the only reading of some cell, with the delimiter of the first such date.
+    /// The notations that are the only valid reading of some cell, with the delimiter of the first such date.
     proven: Vec<(Notation, Option<char>)>,
 }
 

@@ -1,4 +1,4 @@
-//! Numbers and amounts of money as people and spreadsheets write them.
+//! Parses numbers and monetary amounts in common human and spreadsheet formats.
 
 const MINUS: [char; 5] = ['-', '\u{2212}', '\u{2013}', '\u{2014}', '\u{ff0d}'];
 const SYMBOLS: &str = "$€£¥￥₹₽₩₺₪₫₴₦₱฿";
@@ -37,7 +37,7 @@ pub fn parse(text: &str, mark: char) -> Option<String> {
     Some(canonical(&format!("{sign}{digits:0>1}{point}{fraction}")))
 }
 
-/// `None` unless the mantissa has all whole digits: `1.38E+10` is a spreadsheet's rounding.
+/// `None` unless the mantissa has every integer digit: `1.38E+10` was rounded by a spreadsheet.
 fn scientific(mantissa: &str, exponent: i8) -> Option<String> {
     let decimals = mantissa.split_once('.').map_or(0, |(_, fraction)| fraction.len());
     let decimals = decimals.checked_add_signed(-isize::from(exponent)).filter(|decimals| *decimals <= 15)?;
@@ -61,7 +61,7 @@ pub fn amount(text: &str, mark: char) -> Option<String> {
     if !is_currency(before) || !is_currency(after) {
         return None;
     }
-    // Accounts write debits as `(12)` or `12-`. In `12,-` the dash stands for the cents.
+    // Accounting notation writes debits as `(12)` or `12-`. In `12,-` the dash stands for the cents.
     let is_negative = before.contains(MINUS)
         || (before.contains('(') && after.contains(')'))
         || (after.contains(MINUS) && !after.starts_with(['.', ',']));

@@ -5,7 +5,7 @@ mod call_handling;
 pub use self::call_handling::FollowMeColumns;
 use crate::table::{Error, Field, Row, Schema, Table, cell, fold};
 
-/// Characters of a password, name or pickup group.
+/// Maximum characters of a password, name or pickup group.
 const TEXT_MAX: usize = 64;
 
 /// The header that [`records`] writes.
@@ -95,7 +95,7 @@ pub fn require_phones(table: &Table) -> Result<(), Error> {
     ["mac", "extension", "model"].into_iter().try_for_each(|field| table.require(&[field]))
 }
 
-/// Passes a row that the reader found no fault with.
+/// Fails if the reader flagged the row with an error.
 pub fn check_row(row: &Row) -> Result<(), Error> {
     row.error.as_ref().map_or(Ok(()), |why| Err(Error::new(why, "correct the row").at(row.line)))
 }
@@ -150,7 +150,7 @@ pub struct User {
     pub extension: String,
     /// The SIP password.
     pub password: Option<String>,
-    /// False if the exporting PBX has no SIP password to give.
+    /// False if the exporting PBX provides no SIP password.
     pub expects_password: bool,
     /// The display name.
     pub name: Option<String>,
@@ -172,7 +172,7 @@ pub struct User {
     pub record: Option<&'static str>,
     /// Follow Me, if the table has a column for its list.
     pub follow_me: Option<FollowMeColumns>,
-    /// What cannot be carried over.
+    /// Settings that could not be imported.
     pub notes: Vec<String>,
 }
 

@@ -10,7 +10,7 @@ use crate::table::{CellFormat, Error, Options, Row, Source, header, limits, mapp
 pub struct RawTable(Grid);
 
 impl RawTable {
-    /// Every way to read the file: one for each sheet or separator.
+    /// The possible readings of the file: one per sheet or separator.
     ///
     /// # Errors
     /// The file is unreadable, empty or over a limit.

@@ -10,7 +10,7 @@ pub enum CellFormat {
     Text,
     /// To a number with a decimal point.
     Number,
-    /// The same, without its currency.
+    /// Like `Number`, with the currency removed.
     Money,
     /// To ISO 8601.
     Date,
@@ -45,7 +45,7 @@ impl Field {
         }
     }
 
-    /// The same field, taken from every matching column.
+    /// Takes the field from every matching column.
     #[must_use]
     pub fn repeated(self) -> Self {
         Self { repeats: true, ..self }

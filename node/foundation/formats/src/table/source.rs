@@ -19,7 +19,7 @@ pub enum Source {
     Bytes(Arc<[u8]>),
 }
 
-/// A reader with a position of its own.
+/// A reader with an independent position.
 pub trait Input: Read + Seek {}
 
 impl<T: Read + Seek> Input for T {}
@@ -114,7 +114,7 @@ impl Grid {
         self.rows_with(|_| false)
     }
 
-    /// The same, with formula guards left in place in the verbatim columns.
+    /// Like [`Self::rows`], but leaves formula guards in verbatim columns.
     pub fn rows_with(&self, is_verbatim: impl Fn(usize) -> bool) -> impl Iterator<Item = Result<Row, Error>> {
         let rows: Box<dyn Iterator<Item = Result<Row, Error>>> = match self {
             Self::Text { source, encoding, separator } => {

@@ -1,4 +1,4 @@
-//! Excel workbooks (`.xlsx`), with cells as the user sees them. Amounts keep their full precision.
+//! Reads Excel workbooks (`.xlsx`), with cells as displayed. Amounts keep their full precision.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -61,7 +61,7 @@ fn rows(book: &mut Xlsx<impl Read + Seek>, name: &str, budget: &mut usize) -> Re
     let merged = book.merge_cells_by_sheet_name(name).map_err(invalid)?;
     let merged: BTreeMap<(u32, u32), u32> = merged.iter().map(|area| (area.start, area.end.0)).collect();
     let mut reader = book.worksheet_cells_reader(name).map_err(invalid)?;
-    // A cell that is merged downwards applies to each of its rows: its last row and text, by column.
+    // A vertically merged cell applies to each of its rows. Maps a column to the span's last row and text.
     let mut spans: BTreeMap<usize, (u32, String)> = BTreeMap::new();
     let (mut rows, mut cells, mut current) = (PackedRows::default(), Vec::new(), 0);
     while let Some((cell, style)) = reader.next_cell_with_style_id().map_err(invalid)? {

@@ -6,7 +6,7 @@ use strowger_formats::table::crm::{self, CustomerColumns};
 
 use super::options;
 
-/// The first customer, at a site that declares these fields with these titles.
+/// Parses the first customer, for a site that declares these fields and titles.
 fn customer(text: &str, declared: &[(&str, &str)]) -> CustomerLine {
     let fields = declared.iter().map(|(name, title)| KindField {
         name: name.to_string(),

@@ -13,7 +13,7 @@ fn pick<T: Copy>(rng: &mut StdRng, choices: &[T]) -> T {
     *choices.choose(rng).expect("not empty")
 }
 
-/// Rows as they are written, and as they must be read. The last settles date order and decimal mark.
+/// Returns rows as written, and their expected values. The last row disambiguates date order and decimal mark.
 fn random_rows(rng: &mut StdRng) -> (Vec<[String; 4]>, Vec<[String; 4]>) {
     let format = pick(rng, &["%F", "%d.%m.%Y", "%-m/%-d/%y", "%d/%m/%Y", "%-d-%b-%Y", "%B %-d, %Y"]);
     let (group, mark) = pick(rng, &[(",", "."), (".", ","), (" ", ","), ("", "."), ("'", ".")]);

@@ -1,4 +1,4 @@
-//! Tables as people save them, and the values that must come out.
+//! Tests of table import with real-world file layouts.
 
 mod contacts;
 mod dialects;

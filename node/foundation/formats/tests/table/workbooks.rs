@@ -1,4 +1,4 @@
-//! Workbooks as the user sees them.
+//! Tests of Excel workbooks.
 
 use std::io::{Cursor, Write};
 

@@ -1,8 +1,7 @@
-//! Sound files ("blobs"): named by their hash, and copied between nodes outside the log.
+//! Content-addressed audio files ("blobs"), replicated between nodes outside the log.
 //!
-//! A site is proposed only after a majority of the voters has every file that it names.
-//! Afterwards each node fetches the files it lacks. Because the name is the hash, a blob never
-//! changes, and a damaged copy is recognised and fetched again.
+//! A site is proposed only after a majority of the voters has every file that it references. Each node then fetches the
+//! files it lacks. A blob is immutable, since its name is its hash, so a corrupt copy is detected and fetched again.
 
 mod store;
 
@@ -21,27 +20,27 @@ pub use self::store::{BlobCheck, BlobStore};
 use crate::limits;
 use crate::peer::{BlobChunk, BlobsPresent, PeerRequest, send_request};
 
-/// For this long after its start a node looks more often for blobs that it lacks. One that joins learns the site only
-/// then, and soon gets callers.
+/// How long after startup a node polls faster for missing blobs. A joining node only learns the site then, and soon
+/// receives calls.
 const EARLY: Duration = Duration::from_secs(10);
-/// How often it looks meanwhile.
+/// The poll interval during that period.
 const EARLY_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The blobs of this node, and their exchange with other nodes.
+/// This node's blobs, and their replication between nodes.
 pub struct Blobs {
     store: BlobStore,
     came: Arc<Notify>,
 }
 
 impl Blobs {
-    /// Blobs in the folder `data/blobs`, which only this process may write to.
+    /// Opens `data/blobs`, which only this process may write to.
     pub fn new(data: &std::path::Path) -> Arc<Self> {
         let store = BlobStore::new(data.join("blobs"));
         store.remove_partial_files();
         Arc::new(Self { store, came: Arc::default() })
     }
 
-    /// The files of this node.
+    /// The local store.
     pub fn store(&self) -> &BlobStore {
         &self.store
     }
@@ -51,7 +50,7 @@ impl Blobs {
         &self.came
     }
 
-    /// Fetches a blob from `node` unless it is here. True if it is here afterwards.
+    /// Fetches a blob from `node` unless it is stored locally. True if it is stored afterwards.
     pub async fn fetch_from(&self, cluster: &Cluster, node: NodeNumber, id: BlobId) -> bool {
         if self.store.contains(id).await {
             return true;
@@ -81,8 +80,8 @@ impl Blobs {
         kept
     }
 
-    /// Asks every other voter to fetch these blobs, which must be stored here. True if a majority
-    /// of the voters, including this node, has them.
+    /// Asks every other voter to fetch these blobs, which must be stored locally. True if a majority of the voters,
+    /// including this node, has them.
     pub async fn replicate(&self, cluster: &Cluster, ids: &BTreeSet<BlobId>) -> bool {
         if ids.is_empty() {
             return true;
@@ -106,19 +105,19 @@ impl Blobs {
                 None => return false,
             }
         }
-        // The others go on by themselves: `repair` fetches what they lack.
+        // The remaining requests continue in the background; `repair` fetches whatever is still missing.
         asking.detach_all();
         true
     }
 
-    /// Fetches the blobs that the sites in force name and this node lacks, for ever.
+    /// Fetches missing blobs that the active sites reference, until stopped.
     pub async fn repair(self: Arc<Self>, cluster: Cluster, state: SharedState, stop: CancellationToken) {
         let mut complete: BTreeSet<BlobId> = BTreeSet::new();
         let began = Instant::now();
         loop {
             let is_early = began.elapsed() < EARLY;
             let wanted = state.read().needed_blobs();
-            // A blob that was found damaged has been removed.
+            // A corrupt blob is deleted when it is read, so check that each still exists.
             complete.retain(|id| wanted.contains(id) && self.store.path(*id).exists());
             for id in &wanted - &complete {
                 if self.repair_one(&cluster, id).await {
@@ -135,7 +134,7 @@ impl Blobs {
         }
     }
 
-    /// Fetches a blob from any node that has it, unless it is here. True if it is here afterwards.
+    /// Fetches a blob from any node that has it, unless it is stored locally. True if it is stored afterwards.
     pub async fn repair_one(&self, cluster: &Cluster, id: BlobId) -> bool {
         if self.store.get(id).await.is_some() {
             return true;

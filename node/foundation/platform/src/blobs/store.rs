@@ -1,4 +1,4 @@
-//! The folder of blobs: `aa/aabb…`, written once, verified at every read.
+//! The blob directory: `aa/aabb…`, written once and verified when read.
 
 use std::io::{Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
@@ -9,13 +9,13 @@ use strowger_supervisor::task;
 
 use crate::limits;
 
-/// A folder of files named by their content.
+/// A directory of content-addressed files.
 #[derive(Clone, Debug)]
 pub struct BlobStore {
     folder: PathBuf,
 }
 
-/// A file of the store, as an examination found it.
+/// The verification result of one file.
 #[derive(Clone, Debug)]
 pub struct BlobCheck {
     pub path: PathBuf,
@@ -36,13 +36,13 @@ impl BlobCheck {
     }
 }
 
-/// Prefix of files that are not complete yet.
+/// Name prefix of partially written files.
 const DRAFT: &str = "draft.";
-/// Distinguishes drafts written at the same time.
+/// Keeps the names of concurrent temporary files unique.
 static DRAFTS: AtomicU64 = AtomicU64::new(0);
 
 impl BlobStore {
-    /// A store in `folder`, which is made when first needed.
+    /// A store in `dir`, which is created on first use.
     pub fn new(folder: PathBuf) -> Self {
         Self { folder }
     }
@@ -56,13 +56,12 @@ impl BlobStore {
         self.disk_space().map(|room| room.free)
     }
 
-    /// The size and free space of that disk.
+    /// The size and free space of the store's file system.
     pub fn disk_space(&self) -> Option<crate::disk::DiskSpace> {
         crate::disk::DiskSpace::measure(self.folder.parent()?).ok()
     }
 
-    /// Removes incomplete files of an earlier process. Only for a process that has the folder to
-    /// itself.
+    /// Removes partial files left by an earlier process. Requires exclusive access to the directory.
     pub fn remove_partial_files(&self) {
         let list = |folder: &Path| std::fs::read_dir(folder).into_iter().flatten().flatten();
         for draft in list(&self.folder).flat_map(|folder| list(&folder.path())) {
@@ -77,7 +76,7 @@ impl BlobStore {
         self.folder.join(digits.get(..2).unwrap_or("00")).join(digits)
     }
 
-    /// Stores bytes under their hash, synced. Does nothing if they are stored already.
+    /// Stores bytes under their hash and syncs them to disk. Does nothing if they are already stored.
     pub async fn put(&self, bytes: &[u8]) -> std::io::Result<BlobId> {
         let id = BlobId(*blake3::hash(bytes).as_bytes());
         let (path, bytes) = (self.path(id), bytes.to_vec());
@@ -92,8 +91,7 @@ impl BlobStore {
         Ok(id)
     }
 
-    /// The bytes of a blob; `None` when it is not here. A damaged copy is removed.
-    /// Blocks while it reads.
+    /// Reads a blob; `None` if it is missing. A corrupt copy is deleted. Blocking.
     pub fn read(&self, id: BlobId) -> Option<Vec<u8>> {
         let path = self.path(id);
         let bytes = std::fs::read(&path).ok()?;
@@ -105,8 +103,7 @@ impl BlobStore {
         None
     }
 
-    /// All files in the folder, and whether their content matches their name. Blocks while it reads
-    /// them all.
+    /// Verifies every file's content against its name. Blocking.
     pub fn verify_all(&self) -> std::io::Result<Vec<BlobCheck>> {
         let mut examined = Vec::new();
         let folders = match std::fs::read_dir(&self.folder) {
@@ -136,12 +133,12 @@ impl BlobStore {
         blocking(move || store.read(id)).await
     }
 
-    /// True if the blob is here and intact.
+    /// True if the blob is present and intact.
     pub async fn contains(&self, id: BlobId) -> bool {
         self.get(id).await.is_some()
     }
 
-    /// At most `length` bytes from `offset`; `None` if the blob is not here.
+    /// Reads at most `length` bytes from `offset`; `None` if the blob is missing.
     pub async fn read_range(&self, id: BlobId, offset: u64, length: usize) -> Option<Vec<u8>> {
         let path = self.path(id);
         blocking(move || {
@@ -171,7 +168,7 @@ fn write(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
         std::fs::rename(&draft, path)
     });
     if written.is_err() {
-        // On a full disk, free the room of a file that cannot be used.
+        // Frees the space of the partial file, in case the disk is full.
         let _ = std::fs::remove_file(&draft);
     }
     written?;

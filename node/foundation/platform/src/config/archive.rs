@@ -46,7 +46,7 @@ fn read_backend(
     for (value, key) in s3.iter_mut().zip(S3_KEYS) {
         *value = text(key)?;
     }
-    // A misspelt key explains more than the missing one.
+    // Report a misspelt key first: that is more helpful than reporting the missing one.
     section.allow_only([])?;
     let has_s3_keys = s3.iter().any(Option::is_some);
     let backend = match (directory, endpoint) {

@@ -13,14 +13,14 @@ use crate::toml_reader::Override;
 
 const PREFIX: &str = "STROWGER__";
 
-/// The variables that concern the node file.
+/// Returns the variables that override the node file, sorted.
 pub(super) fn relevant(variables: impl Iterator<Item = (String, String)>) -> Vec<(String, String)> {
     let mut relevant: Vec<_> = variables.filter(|(name, _)| name.starts_with(PREFIX)).collect();
     relevant.sort();
     relevant
 }
 
-/// The same variables, split into section and key.
+/// Splits the variables into section and key.
 ///
 /// # Errors
 /// When a name is not `STROWGER__SECTION__KEY`.

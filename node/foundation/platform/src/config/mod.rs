@@ -1,8 +1,7 @@
 //! The node file: identity, addresses, paths and limits of one daemon.
 //!
-//! People write it; it is read once at start. Environment variables named
-//! `STROWGER__SECTION__KEY` override it. Paths are relative to the file. It is not replicated:
-//! settings common to all nodes are in the site.
+//! It is edited by operators and read once at startup. Environment variables named `STROWGER__SECTION__KEY` override
+//! it. Paths are relative to the file. It is not replicated: cluster-wide settings belong to the site.
 
 mod archive;
 mod environment;
@@ -34,7 +33,7 @@ const CODES: TomlErrorCodes = TomlErrorCodes {
     foreign: ours,
 };
 
-/// How something is written here that other servers call `key` in such a section.
+/// Suggests our equivalent of a `key` that other servers use in this section.
 fn ours(section: &str, key: &str) -> Option<&'static str> {
     match (section, key) {
         ("[node]", "datadir" | "data_dir" | "path" | "directory") => Some("use `data`"),
@@ -51,38 +50,37 @@ fn ours(section: &str, key: &str) -> Option<&'static str> {
     }
 }
 
-/// Highest node number. Numbers are part of ids and certificates, and a cluster has a handful
-/// of nodes in its whole life.
+/// Highest node id. Node ids are embedded in other ids and in certificates, and a cluster only ever has a handful of
+/// nodes.
 const NODE_NUMBER_MAX: u64 = 9_999;
 
-/// The node file, checked.
+/// The validated node file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeConfig {
     pub file: PathBuf,
-    /// Number of the node, from 1.
+    /// The node id, starting at 1.
     pub id: u64,
     pub data: PathBuf,
     /// The node votes, but carries no calls or recordings.
     pub witness: bool,
     /// Its failure domain, such as a building.
     pub zone: Option<String>,
-    /// New addresses of the nodes' machines, by the old ones.
+    /// Maps old node addresses to new ones.
     pub moved: BTreeMap<IpAddr, IpAddr>,
-    /// Name servers that are asked for the hosts of trunks; none = those of the machine.
+    /// DNS servers for resolving trunk hosts; empty = the system's.
     pub name_servers: Vec<SocketAddr>,
-    /// Command line of the program that speaks texts.
+    /// The TTS command line.
     pub voice: String,
     /// BGP peers and the address hook.
     pub routing: routing::RoutingConfig,
     pub listen: ListenConfig,
-    /// Limits for outsiders.
     pub limits: LimitsConfig,
     pub log: LogConfig,
-    /// The mail server for messages in mailboxes; `None` = there is none.
+    /// The SMTP server for voicemail-to-e-mail, if there is one.
     pub mail: Option<MailConfig>,
-    /// The operator's certificate for SIP over TLS; `None` = one of the cluster's CA.
+    /// The operator's certificate for SIP over TLS; `None` = issued by the cluster CA.
     pub tls: Option<TlsFiles>,
-    /// The archive of recordings, if there is one.
+    /// The recording archive, if there is one.
     pub archive: Option<Archive>,
     pub backup: Option<crate::continuous_backup::Settings>,
     /// The proxy for outbound HTTP; `None` = the environment's.
@@ -103,18 +101,17 @@ pub struct ListenConfig {
     pub sip_tcp: u16,
     /// SIP over TLS on every service address held.
     pub sip_tls: u16,
-    /// SIP over WebSocket, in the clear: on service addresses of this machine alone (127.0.0.0/8), or
-    /// on all with `ws_open`.
+    /// SIP over unencrypted WebSocket: only on loopback service addresses (127.0.0.0/8), or on all with `ws_open`.
     pub ws: u16,
     /// SIP over secure WebSocket on every service address held.
     pub wss: u16,
-    /// True if others may reach `ws`: a web server that ends the encryption and passes browsers on.
+    /// Exposes `ws` to other hosts, for a TLS-terminating reverse proxy.
     pub ws_open: bool,
-    /// HTTP interface.
+    /// The HTTP API.
     pub api: u16,
-    /// Cluster: QUIC on UDP, death watch on TCP.
+    /// Cluster traffic: QUIC on UDP, crash detection on TCP.
     pub cluster: u16,
-    /// Settings for phones over HTTP, on every service address held and on the node's own.
+    /// Phone provisioning over HTTP, on every service address held and on the node's own address.
     pub provisioning: u16,
     /// AMI, on the same addresses; 0 = off.
     pub ami: u16,
@@ -126,19 +123,19 @@ pub struct ListenConfig {
     pub csta_tls: u16,
     /// RTP and RTCP ports of every service address.
     pub rtp: RangeInclusive<u16>,
-    /// The kernel relays the sound of ordinary talks, where the daemon may ask it to.
+    /// Relays the RTP of plain calls in the kernel, if the daemon has the privileges.
     pub rtp_in_kernel: bool,
 }
 
-/// Files with a certificate, both PEM.
+/// PEM certificate and key files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TlsFiles {
-    /// The certificate, and then those between it and its authority.
+    /// The leaf certificate, followed by any intermediates.
     pub certificate: PathBuf,
     pub key: PathBuf,
 }
 
-/// Limits for outsiders.
+/// Rate limits for incoming SIP traffic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LimitsConfig {
     /// SIP requests per second from one source address.
@@ -149,10 +146,10 @@ pub struct LimitsConfig {
 
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct MailConfig {
-    /// The server that takes it, such as `smtps://mail.example`.
+    /// The SMTP server URL, such as `smtps://mail.example`.
     pub server: String,
     pub from: String,
-    /// User and password at the server, if it wants them.
+    /// SMTP user and password, if the server requires them.
     pub login: Option<(String, String)>,
     /// Recipients of alarm notifications.
     pub alarms_to: Vec<String>,
@@ -166,7 +163,7 @@ pub struct MailConfig {
 
 impl std::fmt::Debug for MailConfig {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        // Without the password.
+        // Omits the password.
         write!(out, "Mail from {}", self.from)
     }
 }
@@ -177,23 +174,23 @@ pub struct LogConfig {
     pub file: Option<PathBuf>,
     /// `error`, `warn`, `info`, `debug`, `trace`.
     pub level: LogLevel,
-    /// Size at which the file becomes an old one, MB.
+    /// Size at which the file is rotated, in MB.
     pub size_mb: u64,
-    /// Old files kept beside it.
+    /// Number of rotated files to retain.
     pub keep: u32,
-    /// The SIP messages of the last calls are kept in memory, for `strowger call ladder`.
+    /// Retains the SIP messages of recent calls in memory, for `strowger call ladder`.
     pub ladder: bool,
     /// `HOST:PORT` of a HEP collector, such as Homer.
     pub hep: Option<String>,
-    /// Numbers are logged whole, and not only their last four digits.
+    /// Logs full phone numbers instead of their last four digits.
     pub numbers: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogLevel {
-    /// Defects and loss of data.
+    /// Bugs and data loss.
     Error,
-    /// Things an operator should look into.
+    /// Problems that an operator should investigate.
     Warn,
     Info,
     Debug,
@@ -209,16 +206,16 @@ impl LogLevel {
         ("trace", Self::Trace),
     ];
 
-    /// The word in the node file.
+    /// The level's name in the node file.
     pub fn as_str(self) -> &'static str {
         Self::NAMES.iter().find(|(_, level)| *level == self).map_or("info", |(name, _)| name)
     }
 }
 
 impl NodeConfig {
-    /// The node file of the package's service.
+    /// The node file of the packaged service.
     pub const OF_SERVICE: &str = "/etc/strowger/node.toml";
-    /// The data folder of the package's service.
+    /// The data directory of the packaged service.
     pub const SERVICE_DATA: &str = "/var/lib/strowger/data";
 
     pub fn is_packaged_service(&self) -> bool {
@@ -239,7 +236,7 @@ impl NodeConfig {
         Self::parse(file, &text, std::env::vars())
     }
 
-    /// The same from a text and given variables.
+    /// Parses the node file from `text`, with the given environment variables.
     pub fn parse(
         file: &Path,
         text: &str,
@@ -348,7 +345,7 @@ fn read_moved(section: &mut Section<'_, '_>) -> Result<BTreeMap<IpAddr, IpAddr>,
     pairs.collect()
 }
 
-/// Old and new address of a machine, written `OLD=NEW`.
+/// Parses a node address change written as `OLD=NEW`.
 pub fn parse_address_move(text: &str) -> Option<(IpAddr, IpAddr)> {
     let (old, new) = text.split_once('=')?;
     Some((old.trim().parse().ok()?, new.trim().parse().ok()?))
@@ -362,7 +359,7 @@ fn read_name_servers(section: &mut Section<'_, '_>) -> Result<Vec<SocketAddr>, O
         return Err(fault.at(text.place.clone()));
     }
     let servers = texts.iter().map(|text| {
-        // An address alone means the usual port.
+        // A bare address implies the default port.
         let address = text.value.parse::<IpAddr>();
         match address {
             Ok(address) => Ok(SocketAddr::new(address, 53)),
@@ -543,7 +540,7 @@ fn read_tls(section: &mut Section<'_, '_>, folder: &Path) -> Result<Option<TlsFi
     let mut written = |key| outbound::text(section, key);
     match (written("certificate")?, written("key")?) {
         (None, None) => Ok(None),
-        // Files that cannot be used are an alarm: phones in the clear need none of them.
+        // Unusable files only raise an alarm, because phones without TLS do not need them.
         (Some(certificate), Some(key)) => {
             Ok(Some(TlsFiles { certificate: folder.join(certificate.value), key: folder.join(key.value) }))
         }
@@ -565,7 +562,7 @@ fn parsed<T: std::str::FromStr>(text: &Located<String>, wanted: &str) -> Result<
 #[cfg(test)]
 mod tests;
 
-/// The program unless the node file names another.
+/// The default TTS command.
 pub const USUAL_PROGRAM: &str = "espeak-ng -v {voice} -s 150 --stdin --stdout";
 
 fn invalid(section: &str, place: &str, what: &str, next: &str) -> OperatorError {

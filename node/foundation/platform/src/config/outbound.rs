@@ -93,7 +93,7 @@ fn is_exception(rule: &str) -> bool {
         || DnsName::try_from(rule.trim_start_matches(['*', '.'])).is_ok()
 }
 
-/// The keys as written, which are validated once the server and login are known.
+/// The raw keys, which are validated once the server and login are known.
 pub(super) struct MailOptions {
     hostname: Text,
     ca_file: Text,

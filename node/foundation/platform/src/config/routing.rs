@@ -9,7 +9,7 @@ use ipnet::IpNet;
 use crate::fault::{OperatorError, code};
 use crate::toml_reader::Section;
 
-/// The node's part in moving addresses without ARP.
+/// Settings for moving service addresses without ARP.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RoutingConfig {
     /// Routed networks, each with a router that announces it.
@@ -17,12 +17,12 @@ pub struct RoutingConfig {
     pub hook: Option<HookConfig>,
 }
 
-/// The program that runs when the node acquires or releases a service address.
+/// The command that runs when the node acquires or releases a service address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HookConfig {
     /// The executable; no shell interprets it.
     pub command: PathBuf,
-    /// The limit of one run.
+    /// Timeout per invocation.
     pub timeout: Duration,
 }
 

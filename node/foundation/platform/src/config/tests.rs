@@ -39,8 +39,7 @@ fn the_documented_file_is_read_with_paths_relative_to_it() {
     assert_eq!(config.log.file.as_deref(), Some(Path::new("/etc/strowger/log/strowgerd.log")));
 }
 
-/// The complete file in the documentation is valid and names every key, and its values are the
-/// defaults.
+/// The documented example is valid, lists every key, and shows the defaults.
 #[test]
 fn documented_node_file_has_the_default_values() {
     let page = include_str!("../../../../../docs/reference/node-file.md");
@@ -49,7 +48,7 @@ fn documented_node_file_has_the_default_values() {
     let documented = parse(&format!("[node]{example}"), &[]).expect("valid");
     let short = "[node]\nid = 1\n[listen]\naddress = \"192.0.2.11\"\n";
     assert_eq!(documented, parse(short, &[]).expect("valid"));
-    // A variable that is like no key is refused with the names of all keys.
+    // The error for a variable that resembles no key lists all valid keys.
     let fault = parse(short, &[("STROWGER__ZZZZZZZZ__QQQQQQQQ", "1")]).expect_err("unknown");
     let names = fault.next.strip_prefix("valid keys: ").expect("all names");
     let example: toml::Table = format!("[node]{example}").parse().expect("TOML");

@@ -19,7 +19,7 @@ use crate::secrets::Vault;
 
 const AUTHORIZATION: &str = "Authorization";
 
-/// Finds an integration's credential anew for each request, so that changes apply at once.
+/// Resolves an integration's credential for each request, so that changes apply immediately.
 #[derive(Clone)]
 pub struct Credential {
     pub cluster: Cluster,

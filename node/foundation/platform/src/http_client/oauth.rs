@@ -19,7 +19,7 @@ use crate::limits;
 /// Assumed when the server states no lifetime, as Salesforce does.
 const DEFAULT_LIFETIME_S: u64 = 3_600;
 
-/// One entry for each grant that was configured since the start, shared by all its users.
+/// One entry per grant configured since startup, shared by all its users.
 static CACHE: Mutex<BTreeMap<String, Arc<Mutex<Tokens>>>> = Mutex::new(BTreeMap::new());
 
 #[derive(Clone, PartialEq, Eq)]

@@ -1,4 +1,4 @@
-//! Answers about a key, with the fields that become values of a flow.
+//! Lookup results, whose fields become flow variables.
 
 use std::collections::BTreeMap;
 
@@ -7,25 +7,23 @@ use strowger_model::site::LookupSpec;
 
 pub type Fields = BTreeMap<String, String>;
 
-/// The answer about a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LookupResult {
-    /// These wanted fields, at least one.
+    /// The configured fields that were returned; never empty.
     Found(Fields),
     Unknown,
-    /// The host is there and tells nothing about this key, for this reason. Other keys may do better.
+    /// The host is up but rejected this key, for the given reason. Other keys may succeed.
     Refused(String),
 }
 
 impl LookupResult {
-    /// Takes the fields out of `found` that the site wants. An answer without any of them says that the
-    /// key is unknown.
+    /// Selects the configured fields from `found`. If there are none, the key is unknown.
     pub fn from_fields(spec: &LookupSpec, found: &Fields) -> Self {
         let wanted = spec.values(found);
         if wanted.is_empty() { Self::Unknown } else { Self::Found(wanted) }
     }
 
-    /// The same for an answer in JSON. A dot in the name of a field leads into an object or a list.
+    /// Like [`Self::from_fields`], for a JSON response. A dot in a field name descends into an object or array.
     pub fn from_json(spec: &LookupSpec, answer: &Value) -> Self {
         let found = spec.fields.iter().filter_map(|name| {
             let text = text(field(answer, name)?)?;
@@ -46,7 +44,7 @@ pub fn field<'v>(answer: &'v Value, name: &str) -> Option<&'v Value> {
     whole.or_else(|| name.split('.').try_fold(answer, within))
 }
 
-/// A value as text, and a list of them with `;` between. `None` for none, and for an object.
+/// Formats a value as text, joining array items with `;`. `None` for null and objects.
 fn text(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(single_line(text)),
@@ -60,7 +58,7 @@ fn text(value: &Value) -> Option<String> {
     }
 }
 
-/// A text on one line, without the blanks with which old databases fill their columns.
+/// Replaces control characters with spaces, and trims the padding of legacy fixed-width columns.
 pub fn single_line(text: &str) -> String {
     let letters = text.trim().chars();
     let blank = |letter: char| if letter.is_control() { ' ' } else { letter };

@@ -1,5 +1,5 @@
-//! Keeps a slow or dead host from harming calls: bounds how many questions are under way, uses answers
-//! again, and notices when a host does not answer any more.
+//! Protects calls from a slow or dead host: limits concurrent requests, caches results, and fails fast when the host
+//! stops responding.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,25 +15,25 @@ use tokio::time::{Instant, timeout_at};
 use super::answers::{Fields, LookupResult};
 use crate::lookup::limits;
 
-/// Where answers come from.
+/// A data source for lookups.
 #[async_trait]
 pub trait LookupCircuit: Send + Sync + 'static {
-    /// Asks about a key, and gives up at this time or a moment later.
+    /// Queries `key`, giving up at or shortly after `until`.
     ///
     /// # Errors
-    /// Why there is no answer, in words for operators. Only a failure of the source itself is an error: whatever
-    /// depends on the key must not keep other callers from being answered.
+    /// The reason, worded for operators. Only a failure of the source itself is an error, so that a bad key cannot trip
+    /// the breaker for other callers.
     async fn query(&self, key: &str, until: Instant) -> Result<LookupResult, String>;
 
-    /// Asks about a key with secret digits in it. Nobody on the way may write it down.
+    /// Queries a key that contains secure DTMF digits, which must not be logged anywhere in transit.
     ///
     /// # Errors
-    /// As for [`LookupCircuit::query`]. The words must not repeat the key: operators read them.
+    /// As for [`LookupBackend::query`]. Operators read the message, so it must not contain the key.
     async fn query_secret(&self, key: &str, until: Instant) -> Result<LookupResult, String> {
         self.query(key, until).await
     }
 
-    /// Until when the source wants to be left alone, if it has said so.
+    /// The end of the backoff period that the source has requested, if any.
     fn backoff_until(&self) -> Option<Instant> {
         None
     }
@@ -45,10 +45,10 @@ const RESTS: &str = "backing off at the server's request";
 
 const DOWN: &str = "circuit breaker open after recent failures";
 
-/// The key about which the node itself asks if callers have typed nothing but secret digits.
+/// The probe key if callers have entered only secure DTMF digits.
 const NOBODYS: &str = "0";
 
-/// Answers that are used again for the same key.
+/// Cached results, by key.
 struct Kept {
     lasts: Duration,
     answers: BTreeMap<String, (Instant, Fields)>,
@@ -77,7 +77,7 @@ impl Kept {
     }
 }
 
-/// Questions since the start, by outcome.
+/// Requests since startup, by outcome.
 #[derive(Debug, Default)]
 struct Counts {
     found: AtomicU64,
@@ -88,7 +88,7 @@ struct Counts {
     took_ms: AtomicU64,
 }
 
-/// A source with its guard.
+/// Wraps a source with concurrency limits, a cache and a circuit breaker.
 pub struct CircuitBreaker {
     source: Box<dyn LookupCircuit>,
     own: Semaphore,
@@ -96,18 +96,18 @@ pub struct CircuitBreaker {
     kept: Mutex<Kept>,
     failures: AtomicU32,
     is_down: AtomicBool,
-    /// Keys in a row about which the source has refused to tell anything.
+    /// Consecutive keys that the source has rejected.
     refused: AtomicU32,
-    /// Operators were told of that.
+    /// The rejection alarm has been raised.
     is_refusing: AtomicBool,
     outages: AtomicU32,
-    /// The key that a caller has asked about last, also if the caller did not wait. Secret ones are not among them.
+    /// The most recent key from a caller, even if the request was short-circuited. Never a secret key.
     last_key: Mutex<String>,
     counts: Counts,
 }
 
 impl CircuitBreaker {
-    /// A source that is asked within the bounds of `spec`, and of `all` together with others.
+    /// Applies the limits in `spec`, and shares `global_permits` with other sources.
     pub fn new(source: Box<dyn LookupCircuit>, spec: &LookupSpec, all: Arc<Semaphore>) -> Self {
         Self {
             source,
@@ -124,8 +124,7 @@ impl CircuitBreaker {
         }
     }
 
-    /// The answer for a caller: one that is kept, or a new one. While the source is down, the caller does
-    /// not wait.
+    /// Returns a cached result, or queries the source. Fails fast while the breaker is open.
     pub async fn query_cached(&self, key: &str, until: Instant) -> Result<LookupResult, String> {
         let kept = self.kept.lock().get(key, Instant::now()).cloned();
         if let Some(found) = kept {
@@ -140,7 +139,7 @@ impl CircuitBreaker {
         self.query(key, until).await
     }
 
-    /// The answer about a key with secret digits in it. Neither is kept for others, nor for the node's own questions.
+    /// Queries a key that contains secure DTMF digits. Neither key nor result is cached or used for probes.
     pub async fn query_secret(&self, key: &str, until: Instant) -> Result<LookupResult, String> {
         if self.is_down() {
             self.counts.spared.fetch_add(1, Ordering::Relaxed);
@@ -149,17 +148,17 @@ impl CircuitBreaker {
         self.within(until, self.source.query_secret(key, until)).await
     }
 
-    /// Asks by itself whether the source answers again, in the way in which callers have asked last.
+    /// Checks whether the source has recovered, by repeating the most recent query.
     pub async fn probe(&self, until: Instant) -> Result<LookupResult, String> {
         let last = self.last_key.lock().clone();
         if last.is_empty() {
-            // A host that knows secret digits may take no other questions.
+            // A host that verifies secrets may not accept other queries.
             return self.within(until, self.source.query_secret(NOBODYS, until)).await;
         }
         self.query(&last, until).await
     }
 
-    /// Asks the source although it may be down, unless it wants to be left alone.
+    /// Queries the source even if the breaker is open, unless the source has requested a backoff.
     pub async fn query(&self, key: &str, until: Instant) -> Result<LookupResult, String> {
         let answer = self.within(until, self.source.query(key, until)).await;
         if let Ok(LookupResult::Found(found)) = &answer {
@@ -169,7 +168,7 @@ impl CircuitBreaker {
         answer
     }
 
-    /// Carries out a question when there is room for it, and notes how that went.
+    /// Runs a request once permits are available, and records its outcome.
     async fn within(
         &self,
         until: Instant,
@@ -180,7 +179,7 @@ impl CircuitBreaker {
         if let Some(until) = rests_until.filter(|until| *until > begun) {
             self.counts.spared.fetch_add(1, Ordering::Relaxed);
             if until - begun > limits::LOOK_UP_REST_MAX {
-                // Nobody gets an answer for long, and operators should know.
+                // A long backoff counts as a failure, so that operators get an alarm.
                 self.failures.fetch_add(1, Ordering::Relaxed);
             }
             return Err(RESTS.to_owned());
@@ -188,7 +187,7 @@ impl CircuitBreaker {
         let answer = match timeout_at(until, self.own.acquire()).await {
             Ok(_own) => {
                 let Ok(_all) = timeout_at(until, self.all.acquire()).await else {
-                    // Other hosts hang. That is no failure of this one.
+                    // Other hosts hold all the permits, which does not count against this one.
                     self.counts.failed.fetch_add(1, Ordering::Relaxed);
                     return Err(FULL.to_owned());
                 };
@@ -221,13 +220,12 @@ impl CircuitBreaker {
         answer
     }
 
-    /// True while callers do not wait for this source, because it has not answered lately.
+    /// Whether the breaker is open, so that callers fail fast.
     pub fn is_down(&self) -> bool {
         self.is_down.load(Ordering::Relaxed)
     }
 
-    /// Notes that the source is down if too many questions in a row had no answer. True only for the
-    /// first one who asks.
+    /// Opens the breaker after too many consecutive failures. Returns true only to the caller that opens it.
     pub fn try_trip(&self) -> bool {
         let failures = self.failures.load(Ordering::Relaxed);
         if failures < limits::LOOK_UP_FAILURES || self.is_down.swap(true, Ordering::Relaxed) {
@@ -237,15 +235,14 @@ impl CircuitBreaker {
         true
     }
 
-    /// True if the source refuses to tell anything, whatever the key: its secret may be void, or its address
-    /// have moved.
+    /// Whether the source rejects every key, perhaps because its secret was revoked or its address has changed.
     pub fn is_rejecting_all(&self) -> bool {
         let refuses = self.refused.load(Ordering::Relaxed) >= limits::LOOK_UP_REFUSED;
         self.is_refusing.fetch_or(refuses, Ordering::Relaxed);
         refuses
     }
 
-    /// True once after that, when the source has told something again.
+    /// Returns true once, when a source that rejected every key returns a result again.
     pub fn take_recovered(&self) -> bool {
         let refuses = self.refused.load(Ordering::Relaxed) > 0;
         !refuses && self.is_refusing.swap(false, Ordering::Relaxed)
@@ -255,7 +252,7 @@ impl CircuitBreaker {
         self.outages.load(Ordering::Relaxed)
     }
 
-    /// Questions since the start, by outcome.
+    /// Requests since startup, by outcome.
     pub fn outcomes(&self) -> [(&'static str, u64); 5] {
         let counts = &self.counts;
         [
@@ -268,7 +265,7 @@ impl CircuitBreaker {
         .map(|(outcome, count)| (outcome, count.load(Ordering::Relaxed)))
     }
 
-    /// Time that the source has taken since the start, ms.
+    /// Total request latency since startup.
     pub fn total_latency_ms(&self) -> u64 {
         self.counts.took_ms.load(Ordering::Relaxed)
     }
@@ -279,7 +276,7 @@ mod tests {
     use super::*;
     use crate::http_client::LATE;
 
-    /// Answers as long as it is asked about other keys than `hangs`, and counts the questions.
+    /// Responds to every key except `hangs`, and counts the queries.
     struct Desk(Arc<AtomicU64>);
 
     #[async_trait]
@@ -348,7 +345,7 @@ mod tests {
         assert_eq!(before.elapsed(), Duration::ZERO);
         let questions = u64::from(limits::LOOK_UP_FAILURES);
         assert_eq!(asked.load(Ordering::Relaxed), questions);
-        // The node asks by itself, and not about a key that hangs for ever. One answer is enough.
+        // The probe uses the latest key, not the one that always hangs. One response closes the breaker.
         assert!(guarded.probe(soon()).await.is_ok());
         assert!(!guarded.is_down());
     }

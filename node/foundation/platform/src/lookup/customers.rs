@@ -1,4 +1,4 @@
-//! Looks up customers of the exchange itself.
+//! Lookups in the built-in CRM.
 
 use std::cmp::Reverse;
 
@@ -20,7 +20,7 @@ pub struct CustomerLookup {
     pub cluster: Cluster,
     pub tenant: TenantId,
     pub numbering: Numbering,
-    /// The wanted fields.
+    /// Specifies the fields to return.
     pub spec: LookupSpec,
 }
 
@@ -36,7 +36,7 @@ impl LookupCircuit for CustomerLookup {
     }
 }
 
-/// The customer with this id or number. Of several with one number, the one most recently in contact.
+/// Finds the customer with this id or number. If several share the number, picks the most recently contacted.
 fn find(rows: &dyn RowsRead, tenant: &TenantId, numbering: &Numbering, key: &str) -> Option<Customer> {
     let with_id = read_customer(rows, tenant, &CustomerId::from(key));
     with_id.or_else(|| {
@@ -46,7 +46,7 @@ fn find(rows: &dyn RowsRead, tenant: &TenantId, numbering: &Numbering, key: &str
     })
 }
 
-/// The fields of a customer, by the names that columns of an import have.
+/// A customer's fields, named like import columns.
 fn fields(customer: Customer) -> Fields {
     let profile = customer.profile;
     let tags: Vec<String> = profile.tags.into_iter().collect();

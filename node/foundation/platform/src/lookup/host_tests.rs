@@ -1,4 +1,4 @@
-//! The ways to other hosts, against small servers that hang, refuse, die, talk nonsense or answer late.
+//! Tests the lookup backends against mock servers that hang, reject, disconnect, send garbage or respond late.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -11,7 +11,7 @@ use tokio::net::{TcpListener, TcpStream};
 use super::*;
 use crate::http_client::LATE;
 
-/// How long callers wait for hosts that do not answer. Others may take [`AMPLE`].
+/// The timeout for hosts that never respond. Other queries use [`LONG_TIMEOUT`].
 const SHORT: Duration = Duration::from_millis(200);
 const AMPLE: Duration = Duration::from_secs(5);
 
@@ -25,7 +25,7 @@ fn found(state: &str) -> Result<LookupResult, String> {
     Ok(LookupResult::Found([("state".to_owned(), state.to_owned())].into()))
 }
 
-/// Asks, and checks that this takes no longer than the caller waits.
+/// Queries `source`, and asserts that it respects the timeout.
 async fn ask(source: &dyn LookupCircuit, key: &str, wait: Duration) -> Result<LookupResult, String> {
     let begun = Instant::now();
     let answer = source.query(key, begun + wait).await;
@@ -34,7 +34,7 @@ async fn ask(source: &dyn LookupCircuit, key: &str, wait: Duration) -> Result<Lo
     answer
 }
 
-/// Serves each connection with `serve`. Returns the address, and counts the connections.
+/// Serves each connection with `serve`. Returns the address and a connection counter.
 async fn listen<S, F>(serve: S) -> (String, Arc<AtomicU64>)
 where
     S: Fn(TcpStream) -> F + Send + 'static,
@@ -53,7 +53,7 @@ where
     (address, connections)
 }
 
-/// Answers one HTTP request as its key asks for.
+/// Serves one HTTP request; the key selects the behaviour.
 async fn web(mut stream: TcpStream) -> Option<()> {
     let (read, mut write) = stream.split();
     let mut lines = BufReader::new(read).lines();
@@ -112,7 +112,7 @@ async fn http_hosts_are_understood_and_never_waited_for_too_long() {
     let stranger = HttpLookup::new(&url, &spec(), None, &[]);
     let told = ask(&stranger, "471100", AMPLE).await;
     assert!(told.is_err_and(|why| why.contains("authentication failed")));
-    // Nobody listens at this port any more.
+    // A closed port.
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let closed = listener.local_addr().expect("bound");
     drop(listener);
@@ -120,7 +120,7 @@ async fn http_hosts_are_understood_and_never_waited_for_too_long() {
     assert!(ask(&nobody, "471100", AMPLE).await.is_err());
 }
 
-/// Answers with the first line and the body of the request.
+/// Echoes the request line and body.
 async fn mirror(mut stream: TcpStream) -> Option<()> {
     let (mut asked, mut part) = (String::new(), [0; 1_024]);
     while !asked.ends_with('}') {
@@ -160,7 +160,7 @@ async fn keys_that_a_healthy_host_refuses_harm_no_other_caller() {
         }
         assert_eq!(guarded.try_trip(), fails, "{key}");
     }
-    // A host that asks for a pause gets it.
+    // Retry-After is honoured.
     let http = Box::new(HttpLookup::new(&url, &spec(), Some(SECRET), &[]));
     let guarded = CircuitBreaker::new(http, &spec(), Arc::new(Semaphore::new(8)));
     let before = connections.load(Ordering::Relaxed);
@@ -196,7 +196,7 @@ async fn operators_learn_that_a_host_tells_nothing_for_long() {
     assert!(moved.take_recovered() && !moved.take_recovered(), "told once");
 }
 
-/// Speaks the line protocol, and answers as the keys ask for.
+/// Serves the line protocol; the key selects the behaviour.
 async fn program(mut stream: TcpStream) -> Option<()> {
     let (read, mut write) = stream.split();
     let mut lines = BufReader::new(read).lines();
@@ -240,7 +240,7 @@ async fn a_line_carries_many_questions_and_outlives_its_host() {
     let (address, connections) = listen(program).await;
     let line = line_to(&address, SECRET);
     let count = || connections.load(Ordering::Relaxed);
-    // The second answer comes first.
+    // The responses arrive out of order.
     let both = tokio::join!(ask(&line, "last", AMPLE), async {
         while count() == 0 {
             tokio::task::yield_now().await;
@@ -252,7 +252,7 @@ async fn a_line_carries_many_questions_and_outlives_its_host() {
     let told = ask(&line, "fails", AMPLE).await;
     assert_eq!(told, Err("the disk is full".to_owned()));
     assert_eq!(count(), 1);
-    // After each of these the next question gets a new connection.
+    // After each of these, the next query reconnects.
     for (key, wait) in [("nonsense", AMPLE), ("dies", AMPLE), ("hangs", SHORT)] {
         assert!(ask(&line, key, wait).await.is_err(), "{key}");
         assert_eq!(ask(&line, "471100", AMPLE).await, found("471100"));
@@ -270,13 +270,13 @@ async fn hosts_know_which_keys_are_secret_and_cannot_tell_them() {
     assert_eq!(told, Err("**** is late".to_owned()));
 }
 
-/// An address at which nobody listens any more.
+/// The address of a closed port.
 async fn closed() -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     listener.local_addr().expect("bound").to_string()
 }
 
-/// A flow that looks up the caller's number, and names a way for each outcome.
+/// A site whose flow looks up the caller's number, with a branch for each outcome.
 fn known_callers() -> Site {
     let text = r#"[cluster]
 service_addresses = ["192.0.2.1"]
@@ -334,11 +334,11 @@ async fn callers_go_where_the_flow_says_whatever_a_host_does() {
     }
 }
 
-/// A program that comes with the exchange, until it is dropped.
+/// A bundled line protocol server, which is killed on drop.
 struct Program(std::process::Child);
 
 impl Program {
-    /// Starts `packaging/dist/sql/NAME` in a folder.
+    /// Starts `packaging/dist/sql/NAME` in `dir`.
     fn start(folder: &std::path::Path, name: &str, arguments: &[&str]) -> Self {
         let scripts = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../packaging/dist/sql");
         let mut python = std::process::Command::new("python3");
@@ -349,13 +349,13 @@ impl Program {
 
 impl Drop for Program {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // It may have exited already.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
 }
 
-/// Asks until the program listens, which takes a moment.
+/// Retries the query until the server is listening.
 async fn answers(line: &LineLookup, key: &str, state: &str) {
     let begun = Instant::now();
     while ask(line, key, AMPLE).await != found(state) {
@@ -364,7 +364,7 @@ async fn answers(line: &LineLookup, key: &str, state: &str) {
     }
 }
 
-/// Makes the data of the program for databases and starts it. Returns where it listens.
+/// Creates the SQL connector's data and starts it. Returns its listen address.
 async fn sql(folder: &std::path::Path) -> (Program, String) {
     let address = closed().await;
     let config = format!(

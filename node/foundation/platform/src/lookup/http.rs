@@ -1,8 +1,7 @@
-//! Looks something up over HTTP: a GET for each key, answered with JSON.
+//! HTTP lookups: one GET per key, with a JSON response.
 //!
-//! The address comes from the site alone. Whatever a caller types is one escaped piece of it, and
-//! redirects are not followed. Secret digits never get into an address, since web servers write addresses down: they
-//! are in the body of a POST.
+//! The URL comes only from the site. Caller input is percent-encoded into a single component of it, and redirects are
+//! not followed. Secure DTMF digits go in a POST body instead, because web servers log URLs.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,20 +20,20 @@ use crate::http_client::{Client, Credential, Destinations, LATE, describe_error,
 use crate::lookup::circuit_breaker::LookupCircuit;
 use crate::lookup::limits;
 
-/// The place of the key in an address.
+/// The placeholder for the key in a URL.
 pub const KEY: &str = "{key}";
 
 pub struct HttpLookup {
     client: Client,
     url: String,
-    /// The value of the header that proves who asks.
+    /// The `Authorization` header value.
     bearer: Option<String>,
     spec: LookupSpec,
-    /// Until when the host wants to be left alone.
+    /// The end of the backoff requested by Retry-After.
     rests_until: Arc<Mutex<Option<Instant>>>,
 }
 
-/// The reason why a host has not answered, and for how long it wants to be left alone.
+/// A failed request, with the server's Retry-After delay.
 struct Failure {
     why: String,
     rest: Option<Duration>,
@@ -47,7 +46,7 @@ impl From<String> for Failure {
 }
 
 impl HttpLookup {
-    /// The address `url` with a key in it. Without `authorities`, the system's CA store applies.
+    /// `url` contains the key placeholder. Without `authorities`, the system's CA store applies.
     pub fn new(url: &str, spec: &LookupSpec, secret: Option<&str>, authorities: &[CertificateDer<'_>]) -> Self {
         Self {
             client: Client::new(authorities, Destinations::Any),
@@ -64,7 +63,7 @@ impl HttpLookup {
         self
     }
 
-    /// Asks at an address: with a body by POST, and without one by GET.
+    /// Sends a POST if there is a body, otherwise a GET.
     async fn ask_at(&self, url: String, body: Option<String>, until: Instant) -> Result<LookupResult, String> {
         let client = self.client.clone();
         let (bearer, spec) = (self.bearer.clone(), self.spec.clone());
@@ -107,7 +106,7 @@ impl LookupCircuit for HttpLookup {
     }
 }
 
-/// For how long a host wants to be left alone, by its answer (Retry-After, RFC 9110 §10.2.3).
+/// Parses Retry-After (RFC 9110 §10.2.3), and caps the delay.
 fn rest(retry_after: &str) -> Option<Duration> {
     let seconds = retry_after.trim().parse().ok();
     let until_then = || {
@@ -130,7 +129,7 @@ fn ask(
     headers.extend(bearer.map(|bearer| ("Authorization", bearer)));
     let mut answer = client.send(url, &headers, body, left)?;
     match answer.status().as_u16() {
-        // 400 and 422 come for keys that make no sense there.
+        // Servers return 400 and 422 for keys that they consider malformed.
         204 | 400 | 404 | 410 | 422 => return Ok(LookupResult::Unknown),
         200..=299 => {}
         status @ 300..=399 => {
@@ -162,8 +161,7 @@ fn ask(
     Ok(LookupResult::from_json(spec, &parse_json(&body)?))
 }
 
-/// A key as one piece of an address (RFC 3986 §2.3). `None` for `.` and `..`, which lead to another
-/// folder.
+/// Percent-encodes a key as one URL component (RFC 3986 §2.3). `None` for `.` and `..`, which would traverse the path.
 fn escaped(key: &str) -> Option<String> {
     if key.bytes().all(|byte| byte == b'.') {
         return None;

@@ -1,31 +1,31 @@
-//! The limits of this crate, each with its reason, beside those that the daemon shares.
+//! Lookup limits, each with its rationale, in addition to the daemon's shared limits.
 
 use std::time::Duration;
 
 pub use crate::limits::*;
 
-/// Questions that a node has under way at other hosts, for all look-ups together; further ones wait, for
-/// as long as their flows allow. Each takes a connection and a thread.
+/// Concurrent remote requests per node, across all lookups; further ones wait until their flow's timeout. Each takes a
+/// connection and a thread.
 pub const LOOK_UPS_UNDER_WAY: usize = 32;
 
-/// Bytes of the answer to such a question; a longer one counts as none.
+/// Maximum response size; a larger response is discarded.
 pub const LOOK_UP_ANSWER_BYTES: usize = 64 << 10;
 
-/// Answers that are kept for each look-up; for a further one the oldest is forgotten.
+/// Cached results per lookup; the oldest is evicted first.
 pub const LOOK_UP_ANSWERS_KEPT: usize = 500;
 
-/// Questions in a row that a host leaves without an answer; then callers do not wait for it any more.
+/// Consecutive failures that open the circuit breaker.
 pub const LOOK_UP_FAILURES: u32 = 5;
 
-/// Pause before such a host is asked again, by the node itself; twice as long each further time.
+/// Delay before the first probe of a failed host; it doubles with each probe.
 pub const LOOK_UP_REST: Duration = Duration::from_secs(5);
 
-/// Longest such pause.
+/// Maximum delay between probes.
 pub const LOOK_UP_REST_MAX: Duration = Duration::from_secs(60);
 
-/// Keys in a row about which a host refuses to tell anything; then operators are told, since the fault is hardly
-/// in the keys. Callers ask on.
+/// Consecutive rejected keys that raise an alarm, since the keys are then unlikely to be the cause. The breaker stays
+/// closed.
 pub const LOOK_UP_REFUSED: u32 = 10;
 
-/// How long a host may ask to be left alone (Retry-After). Then it is asked all the same.
+/// The longest Retry-After delay that is honoured.
 pub const LOOK_UP_LEFT_ALONE: Duration = Duration::from_secs(3_600);

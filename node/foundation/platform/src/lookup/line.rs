@@ -1,9 +1,7 @@
-//! Looks something up at a program that speaks the line protocol of `docs/integrators/line-protocol.md`: a TCP
-//! connection on which both sides send one JSON object a line.
+//! Lookups over the line protocol of `docs/integrators/line-protocol.md`: newline-delimited JSON over TCP.
 //!
-//! A node keeps one connection for each look-up, and asks many questions on it. Answers may come in any
-//! order. With the first question that is not answered in time the connection is given up, because the
-//! host may be gone without a word; the next question gets a new one.
+//! A node multiplexes each lookup's requests over one connection, and responses may arrive in any order. The first
+//! timeout drops the connection, because the host may have vanished without closing it; the next request reconnects.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,18 +29,17 @@ use crate::http_client::LATE;
 use crate::lookup::circuit_breaker::LookupCircuit;
 use crate::lookup::limits;
 
-/// How long a connection without questions stays unchecked. Firewalls forget silent ones after minutes.
+/// TCP keep-alive interval. Firewalls drop idle connections after minutes.
 const PROBE_EVERY: Duration = Duration::from_secs(30);
-/// How long a host may refuse to take a question in.
 const TAKES: Duration = Duration::from_secs(10);
-/// Letters of a host's words that are shown.
+/// Length to which a host's error message is truncated.
 const WORDS: usize = 200;
 
 const LOST: &str = "the connection was lost";
-/// Said of an answer in no known form.
+/// The error for an unparsable response.
 pub const STRANGE: &str = "malformed response";
 
-/// A connection, with TLS or without.
+/// A TCP or TLS stream.
 pub trait LineTransport: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> LineTransport for T {}
 
@@ -51,7 +48,7 @@ type ReplySender = oneshot::Sender<Result<LookupResult, String>>;
 
 struct LineRequest {
     key: String,
-    /// The host must not write the key down.
+    /// The host must not log the key.
     is_secret: bool,
     answer: ReplySender,
 }
@@ -67,8 +64,7 @@ pub struct LineLookup {
 }
 
 impl LineLookup {
-    /// The program at `address`. With `authorities` the connection is encrypted, and the program needs a
-    /// certificate of one of them.
+    /// With `authorities`, the connection uses TLS, and the server's certificate must be issued by one of them.
     pub fn new(
         address: &str,
         name: &LookUpName,
@@ -88,7 +84,7 @@ impl LineLookup {
         })
     }
 
-    /// The connection that stands, or a new one.
+    /// Returns the open connection, or connects.
     async fn link(&self) -> Result<mpsc::Sender<LineRequest>, String> {
         let mut link = self.link.lock().await;
         if let Some(standing) = link.as_ref().filter(|standing| !standing.is_closed()) {
@@ -101,12 +97,12 @@ impl LineLookup {
         Ok(sender)
     }
 
-    /// A new connection, on which both sides have told that they know the secret.
+    /// Connects, and authenticates with the shared secret.
     pub async fn connect(&self) -> Result<LineConnection, String> {
         let stream = TcpStream::connect(&self.address).await;
         let stream = stream.map_err(|why| why.to_string())?;
         let probes = TcpKeepalive::new().with_time(PROBE_EVERY).with_interval(PROBE_EVERY);
-        // Without these the connection is slower, or is lost sooner.
+        // Best effort: these options only affect latency and idle timeouts.
         let _ = SockRef::from(&stream).set_tcp_keepalive(&probes);
         let _ = stream.set_nodelay(true);
         let stream: Box<dyn LineTransport> = match &self.tls {
@@ -123,12 +119,12 @@ impl LineLookup {
         let proof = json!({"proof": challenge_response(&self.secret, challenge.ok_or(STRANGE)?)});
         let sent = lines.send(proof.to_string()).await;
         sent.map_err(|why| why.to_string())?;
-        // Without an error, the host has accepted the proof.
+        // Any reply other than an error means that the host accepted the proof.
         read_reply(&mut lines).await?;
         Ok(lines)
     }
 
-    /// Asks on the connection that stands. `None` if that is lost before the answer.
+    /// Sends one request. `None` if the connection is lost before the response.
     async fn ask_once(&self, (key, is_secret): (&str, bool), until: Instant) -> Option<Result<LookupResult, String>> {
         let link = match timeout_at(until, self.link()).await {
             Ok(Ok(link)) => link,
@@ -144,7 +140,7 @@ impl LineLookup {
         if let Ok(answer) = timeout_at(until, asking).await {
             return answer;
         }
-        // If it is locked, somebody makes a new connection already.
+        // If it is locked, another request is already reconnecting.
         if let Ok(mut standing) = self.link.try_lock() {
             standing.take_if(|standing| standing.same_channel(&link));
         }
@@ -152,7 +148,7 @@ impl LineLookup {
     }
 
     async fn ask_twice(&self, asked: (&str, bool), until: Instant) -> Result<LookupResult, String> {
-        // The program may have been started anew since the last question.
+        // Retry once, because the server may have restarted since the last request.
         for _ in 0..2 {
             if let Some(answer) = self.ask_once(asked, until).await {
                 return answer;
@@ -170,12 +166,12 @@ impl LookupCircuit for LineLookup {
 
     async fn query_secret(&self, key: &str, until: Instant) -> Result<LookupResult, String> {
         let answer = self.ask_twice((key, true), until).await;
-        // The host may repeat in its words what it was asked.
+        // The host's error message may echo the key.
         answer.map_err(|why| without_digits(&why))
     }
 }
 
-/// The text with a star for each digit.
+/// Replaces each digit with `*`.
 fn without_digits(text: &str) -> String {
     text.replace(char::is_numeric, "*")
 }
@@ -198,7 +194,7 @@ fn tls(
     Ok((TlsConnector::from(Arc::new(config)), name))
 }
 
-/// The next line of the host; an error if it tells one.
+/// Reads the host's next message; an `error` field becomes `Err`.
 pub async fn read_reply(lines: &mut LineConnection) -> Result<Value, String> {
     let line = lines.next().await.ok_or(LOST)?;
     let line = line.map_err(|why| why.to_string())?;
@@ -209,23 +205,21 @@ pub async fn read_reply(lines: &mut LineConnection) -> Result<Value, String> {
     }
 }
 
-/// The error that a host tells, on one line.
+/// The message's `error` field, as one truncated line.
 fn error_in(said: &Value) -> Option<String> {
     let error = said.get("error").filter(|error| !error.is_null())?;
     let words = error.as_str().map_or_else(|| error.to_string(), single_line);
     Some(words.chars().take(WORDS).collect())
 }
 
-/// Proves that we know the secret, without telling it: its HMAC-SHA-256 (RFC 2104) of the challenge, in
-/// hexadecimal digits.
+/// The hex-encoded HMAC-SHA-256 (RFC 2104) of the challenge, which proves knowledge of the secret without revealing it.
 pub fn challenge_response(secret: &str, challenge: &str) -> String {
     let mut mac: Hmac<Sha256> = Hmac::new_from_slice(secret.as_bytes()).expect("HMAC takes a key of any length");
     mac.update(challenge.as_bytes());
     hex::encode(mac.finalize().into_bytes())
 }
 
-/// Sends questions and takes in answers, until the connection is lost, or given up and nobody waits for
-/// an answer any more.
+/// Sends requests and dispatches responses, until the connection is lost, or is dropped with no request still waiting.
 async fn talk(mut lines: LineConnection, mut asked: mpsc::Receiver<LineRequest>, name: LookUpName, spec: LookupSpec) {
     let mut waiting: BTreeMap<u64, ReplySender> = BTreeMap::new();
     let mut last = 0;
@@ -253,14 +247,14 @@ async fn talk(mut lines: LineConnection, mut asked: mpsc::Receiver<LineRequest>,
     }
 }
 
-/// Takes in an answer. False if the host gives up the connection, or talks nonsense.
+/// Dispatches a response. Returns false on a connection-level error or a malformed line.
 fn take(line: &str, waiting: &mut BTreeMap<u64, ReplySender>, spec: &LookupSpec) -> bool {
     let said: Value = serde_json::from_str(line).unwrap_or_default();
     let error = error_in(&said);
     if let Some(id) = said.get("id").and_then(Value::as_u64) {
         let found = said.get("found").unwrap_or(&Value::Null);
         let answer = error.map_or_else(|| Ok(LookupResult::from_json(spec, found)), Err);
-        // An answer that came too late is not waited for any more.
+        // The request may have timed out already.
         if let Some(told) = waiting.remove(&id) {
             let _ = told.send(answer);
         }

@@ -1,9 +1,9 @@
-//! Data dips for IVR flows and screen pops: from the built-in CRM, over HTTP, or
-//! from a program that speaks the line protocol.
+//! Data dips for IVR flows and screen pops: from the built-in CRM, over HTTP, or from a server that speaks the line
+//! protocol.
 //!
-//! The node that carries a call asks. A call never waits longer than its flow allows, whatever the host
-//! does: see [`circuit_breaker`]. When a host does not answer any more, the node asks it by itself until it does,
-//! and callers are spared the wait.
+//! The node that carries the call sends the request. A call never waits longer than its flow's timeout, however the
+//! host behaves: see [`circuit_breaker`]. When a host stops responding, callers fail fast while the node probes it
+//! until it recovers.
 
 pub mod answers;
 pub mod circuit_breaker;
@@ -46,12 +46,12 @@ use crate::fault::code;
 use crate::http_client::{Credential, parse_ca_certificates};
 use crate::secrets::Vault;
 
-/// The counts of one look-up on this node since it started, or since the site changed it.
+/// One lookup's counters on this node, since startup or its last configuration change.
 #[derive(Clone, Debug)]
 pub struct LookupCounts {
     pub name: String,
     pub outcomes: [(&'static str, u64); 5],
-    /// Time that their answers took, ms.
+    /// Total latency of the requests.
     pub took_ms: u64,
 }
 
@@ -72,15 +72,14 @@ pub struct Lookups {
     vault: Arc<Vault>,
     conditions: NodeAlarms,
     known: Mutex<BTreeMap<Key, (Made, Arc<CircuitBreaker>)>>,
-    /// Room for questions at other hosts.
+    /// Limits concurrent requests across all remote hosts.
     all: Arc<Semaphore>,
-    /// The runtime of the calls. All questions are asked there, since a connection that one of them has opened
-    /// serves the next ones too.
+    /// The call runtime. All requests run on it, because they share pooled connections.
     runtime: Handle,
 }
 
 impl Lookups {
-    /// Those of the sites in this state. They are asked on the runtime of the caller of this method.
+    /// Serves the lookups of the sites in `state`. Requests run on the runtime that calls this.
     pub fn new(cluster: Cluster, state: SharedState, vault: Arc<Vault>, conditions: NodeAlarms) -> Arc<Self> {
         Arc::new(Self {
             cluster,
@@ -93,16 +92,16 @@ impl Lookups {
         })
     }
 
-    /// Answers the question of a flow.
+    /// Performs a flow's lookup.
     pub async fn query(self: Arc<Self>, tenant: TenantId, question: LookupRequest) -> MenuAnswer {
         let until = Instant::now() + Duration::from_millis(question.timeout_ms);
         let runtime = self.runtime.clone();
-        // It goes on when the caller has given up, so that a host that hangs is noticed.
+        // Spawned to outlive a caller who hangs up, so that an unresponsive host is still detected.
         let asking = runtime.spawn(async move { self.ask((tenant, question), until).await });
         asking.await.map_or(MenuAnswer::Silence, for_flow)
     }
 
-    /// Answers whether secret digits are right: something is found if they are. Nothing of that is kept.
+    /// Verifies secure DTMF digits: the result is `Found` if they are correct. Nothing is cached.
     pub async fn query_secret(self: Arc<Self>, tenant: TenantId, question: SecretCheckRequest) -> MenuAnswer {
         let until = Instant::now() + Duration::from_millis(question.timeout_ms);
         let runtime = self.runtime.clone();
@@ -128,7 +127,7 @@ impl Lookups {
         answer
     }
 
-    /// Tells operators what an answer says about its host, and watches one that does not answer any more.
+    /// Updates the alarms from a result, and starts probing the host if the breaker trips.
     fn follow(
         self: Arc<Self>,
         key: Key,
@@ -157,7 +156,7 @@ impl Lookups {
         answer
     }
 
-    /// Asks about a key now, whatever was answered before. `None` if the site has no such look-up.
+    /// Runs an uncached query for a lookup test. `None` if the site has no such lookup.
     pub async fn test(&self, tenant: &TenantId, name: &str, key: &str) -> Option<api::LookupTest> {
         self.look_up(&(tenant.clone(), LookUpName::from(name)))?;
         let begun = Instant::now();
@@ -177,7 +176,7 @@ impl Lookups {
         })
     }
 
-    /// Questions so far, for metrics.
+    /// Request counters, for metrics.
     pub fn counts(&self) -> Vec<LookupCounts> {
         let known = self.known.lock();
         let counts = known.iter().map(|((_, name), (_, look_up))| LookupCounts {
@@ -188,7 +187,7 @@ impl Lookups {
         counts.collect()
     }
 
-    /// Raises the alarm if a host refuses one key after the other, and ends it when it tells something again.
+    /// Raises the alarm if a host rejects many consecutive keys, and clears it once the host returns a result again.
     fn tell_refusals(&self, name: &LookUpName, look_up: &CircuitBreaker, answer: &Result<LookupResult, String>) {
         match answer {
             Ok(LookupResult::Refused(why)) if look_up.is_rejecting_all() => self.tell(name, why),
@@ -206,7 +205,7 @@ impl Lookups {
         conditions.warning(code::LOOK_UP_DOWN, name.as_str(), what, next);
     }
 
-    /// Asks a host that is down again and again, until it answers.
+    /// Probes a failed host, with backoff, until it responds.
     async fn watch(self: Arc<Self>, key: Key, timeout_ms: u64, look_up: Arc<CircuitBreaker>) {
         let (name, outage) = (&key.1, look_up.outages());
         let backoff = Backoff::new(limits::LOOK_UP_REST, limits::LOOK_UP_REST_MAX);
@@ -214,18 +213,18 @@ impl Lookups {
         while look_up.is_down() {
             tokio::time::sleep(backoff.delay(probes)).await;
             if look_up.outages() != outage {
-                // It has answered meanwhile and is down again, which has a watch of its own.
+                // The host recovered and failed again; the new outage has its own probe task.
                 return;
             }
             match self.look_up(&key) {
                 Some(present) if Arc::ptr_eq(&present, &look_up) => {}
-                // The site has changed it. An alarm that stands is about the new one.
+                // The lookup was reconfigured. Any active alarm belongs to the new breaker.
                 Some(present) if present.is_down() => return,
-                // An answer that was still awaited may have raised the alarm again after the change.
+                // An in-flight request may have raised the alarm again after the change.
                 Some(_) | None => break,
             }
             let until = Instant::now() + Duration::from_millis(timeout_ms);
-            // The host may fail at a single key. So this is the last one, not always the same.
+            // The host may fail for one key only, so probes use the most recent key rather than a fixed one.
             if let Err(why) = look_up.probe(until).await {
                 self.tell(name, &why);
             }
@@ -234,7 +233,7 @@ impl Lookups {
         self.conditions.clear(code::LOOK_UP_DOWN, name.as_str());
     }
 
-    /// A look-up as the site in force has it.
+    /// Returns the lookup's breaker, rebuilding it if its configuration has changed.
     fn look_up(&self, key: &Key) -> Option<Arc<CircuitBreaker>> {
         let (tenant, name) = key;
         let site = self.state.read().site(tenant).cloned();
@@ -257,14 +256,14 @@ impl Lookups {
             return Some(Arc::clone(look_up));
         }
         let all = match spec.from {
-            // They take no connection, and must not wait for hosts that hang.
+            // Built-in CRM lookups use no connection, and must not queue behind unresponsive hosts.
             LookupSource::Customers => Arc::new(Semaphore::new(limits::LOOK_UPS_UNDER_WAY)),
             LookupSource::Url(_) | LookupSource::Line(_) => Arc::clone(&self.all),
         };
         let source = self.source(key, &made);
         let look_up = Arc::new(CircuitBreaker::new(source, spec, all));
         self.conditions.clear(code::LOOK_UP_DOWN, name.as_str());
-        // Those that have left the site take their answers and secrets with them.
+        // Drop removed lookups, along with their cached results and secrets.
         known.retain(|(of, name), _| of != tenant || site.look_ups.contains_key(name));
         known.insert(key.clone(), (made, Arc::clone(&look_up)));
         Some(look_up)
@@ -311,7 +310,7 @@ impl Lookups {
     }
 }
 
-/// An answer as a flow goes on with it.
+/// Converts a result into the flow's input.
 fn for_flow(answer: Result<LookupResult, String>) -> MenuAnswer {
     match answer {
         Ok(LookupResult::Found(found)) => MenuAnswer::Found(found),
@@ -320,7 +319,7 @@ fn for_flow(answer: Result<LookupResult, String>) -> MenuAnswer {
     }
 }
 
-/// A source that cannot be asked, for this reason.
+/// A misconfigured source, which fails every query with this reason.
 struct Unusable(String);
 
 #[async_trait]

@@ -15,13 +15,13 @@ use super::{HIDDEN, LOCKED};
 use crate::failure::{Failure, Scope, redact};
 use crate::http_client::{self, Response};
 
-/// Limit of one transfer, and lifetime of its signature.
+/// Timeout of one transfer, and lifetime of its signature.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(900);
-/// Limit for connecting, and for the response to begin.
+/// Timeout for connecting, and for the response headers.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
-/// Limit of a response body that is not an object.
+/// Maximum size of a response body that is not an object.
 const ERROR_BYTES: u64 = 64 * 1_024;
-/// Limit of one page of a listing, which has up to 1,000 keys.
+/// Maximum size of one listing page, which has up to 1,000 keys.
 const LISTING_BYTES: u64 = 4 << 20;
 /// The version ID of an object that was written while versioning was off.
 const UNVERSIONED: &str = "null";
@@ -101,7 +101,7 @@ impl S3 {
                     reply = self.delete_version(name, "")?;
                 }
                 match reply.confirmation() {
-                    // The listing has just proved the credentials.
+                    // The listing has just verified the credentials.
                     Err(why) if reply.is_refusal() && why.kind() != ErrorKind::NotFound => {
                         return Err(io::Error::new(LOCKED, why));
                     }
@@ -177,7 +177,7 @@ impl Reply {
         matches!(self.response.status().as_u16(), 400 | 403..=405 | 409 | 501)
     }
 
-    /// A successful write has no document. One with status 200 is an error, or a proxy's page.
+    /// A successful write has no body. A body with status 200 is an S3 error or a proxy's page.
     fn confirmation(&self) -> io::Result<()> {
         let text = self.text().to_lowercase();
         if !self.response.status().is_success() || text.contains("<error>") || text.contains("<html") {
@@ -191,7 +191,7 @@ impl Reply {
         let (text, status) = (self.text(), self.response.status().as_u16());
         let (code, message) = (field(&text, "Code"), redact(&field(&text, "Message")));
         let generic = Failure::from_http(&self.response, "");
-        // S3 answers many faults of the account with 400.
+        // S3 returns 400 for many account-level errors.
         let is_account = ["Token", "Authorization", "Quota", "Bucket"].iter().any(|word| code.contains(word));
         let scope = match generic.scope {
             _ if code == "EntityTooLarge" || status == 413 => Scope::Permanent,

@@ -1,4 +1,4 @@
-//! The secrets of logins: TOTP keys, AMI secrets, and the cookie of a pending single sign-on.
+//! Login secrets: TOTP keys, AMI secrets, and the cookie of a pending single sign-on.
 
 use md5::{Digest, Md5};
 use strowger_model::keys::secret_key;
@@ -21,7 +21,7 @@ impl Vault {
         open_with(&self.seal, &name, &rows.get(Table::Secret, &name)?)
     }
 
-    /// True if `key` answers AMI's MD5 `challenge` for this token.
+    /// Whether `key` is this token's response to the AMI MD5 `challenge`.
     pub fn verify_ami_key(&self, rows: &dyn RowsRead, token: &TokenRow, challenge: &str, key: &str) -> bool {
         let Some(secret) = self.named_secret(rows, &token.spec.tenant, &token.spec.ami_secret_name()) else {
             return false;

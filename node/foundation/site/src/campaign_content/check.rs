@@ -10,7 +10,7 @@ use crate::read::{Part, SiteReader, check_reference, invalid_value, value_error}
 use crate::script::values::{steps, variables_set};
 
 impl SiteReader<'_> {
-    /// Checks a campaign's content keys, and sets the pace of an agentless one.
+    /// Checks a campaign's content keys, and sets the dialling mode of an agentless one.
     pub(crate) fn check_campaign_content(
         &self,
         spec: &mut CampaignSpec,

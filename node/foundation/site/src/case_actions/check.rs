@@ -19,7 +19,7 @@ impl SiteReader<'_> {
     pub(crate) fn check_case_actions(&self) -> Result<(), OperatorError> {
         let site = &self.read.site;
         for (kind, name) in &self.named.case_actions {
-            // A case type with an error of its own was not stored.
+            // A case type that failed validation was not stored.
             if let Some(spec) = site.records.cases.get(kind)
                 && let Some(action) = spec.actions.iter().find(|one| one.name == name.value)
             {
@@ -100,7 +100,7 @@ impl ActionCheck<'_> {
         }
     }
 
-    /// Refuses conditions that no case can meet.
+    /// Rejects conditions that no case can meet.
     fn conditions(&self) -> Result<(), OperatorError> {
         if let Some(after) = &self.action.after {
             self.among("action", after, self.spec.actions.iter().map(|one| one.name.as_str()))?;
@@ -170,7 +170,8 @@ impl ActionCheck<'_> {
     }
 }
 
-/// True if `first` can start `next` without a user, at once or by a step's deadline. Conditions on fields count as met.
+/// Whether `first` can trigger `next` without user action, immediately or through a step's deadline. Field conditions
+/// are assumed to match.
 fn can_trigger(spec: &CaseSpec, first: &CaseAction, next: &CaseAction) -> bool {
     let on = |trigger: CaseTrigger| next.on == Some(trigger);
     let allows = |key: &str, value: &str| next.when.get(key).is_none_or(|wanted| wanted == value);

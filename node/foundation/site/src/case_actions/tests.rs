@@ -1,4 +1,4 @@
-//! Mistakes in case actions.
+//! Validation tests for case actions.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ steps = [{title = "A", due = "1 day"}, {title = "B"}]
 fields = [{name = "paid", form = "yes"}]
 "#;
 
-/// Each line has actions, which are named by their position, and a part of the error, or `valid`.
+/// One test case per line: actions (named by position), then a substring of the expected error, or `valid`.
 const CASES: &str = r#"
 on="step", when={step="A"}, step="B" => valid
 on="overdue", state="waiting" | on="waiting", assign="queue:main" => valid

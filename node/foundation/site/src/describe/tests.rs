@@ -1,11 +1,11 @@
-//! Descriptions of whole site files, and lists of their mistakes.
+//! Tests for site summaries and error lists.
 
 use std::collections::BTreeMap;
 
 use super::super::{read, read_collecting_errors};
 use super::*;
 
-/// The site that `strowger site new` writes, see its tests.
+/// The output of `strowger site new`; see its tests.
 const SMALL_COMPANY: &str = include_str!("../../../../../docs/small-company.toml");
 
 fn topic<'r>(report: &'r SiteReport, title: &str) -> &'r [String] {
@@ -196,7 +196,7 @@ name = "night"
         let place = fault.place.as_deref()?;
         place.strip_prefix("site.toml:")?.parse::<u32>().ok()
     });
-    // Line 16 names an extension that is unknown only because of the mistake in line 7.
+    // Line 16 is not reported: its unknown extension is a follow-on error of line 7.
     let wanted = [2, 4, 7, 10, 11, 12, 13, 15, 19, 22, 25, 27];
     assert_eq!(lines.collect::<Vec<_>>(), wanted, "{told}");
     assert!(told.contains("did you mean `ring_s`?"), "{told}");

@@ -9,7 +9,7 @@ use strowger_model::ids::BlobId;
 use super::policy::differences;
 use super::{Objects, Values};
 
-/// Further lines are only counted.
+/// Maximum diff length; further lines are only counted.
 const LINES_MAX: usize = 400;
 const VALUE_CHARS_MAX: usize = 1_000;
 const HIDDEN: &str = "***";
@@ -47,7 +47,7 @@ pub fn changes(old: &Settings, new: &Settings) -> Vec<String> {
     lines
 }
 
-/// Of a list of tables, such as the steps of a flow, only the items that differ are shown.
+/// For a list of tables, such as the steps of a flow, only the differing items are shown.
 fn compare(lines: &mut Vec<String>, prefix: &str, key: &str, values: (Option<&Value>, Option<&Value>)) {
     match values {
         (Some(Value::Array(old)), Some(Value::Array(new))) if old.iter().any(Value::is_object) => {
@@ -74,7 +74,7 @@ fn summary(values: &Values) -> String {
     format!(": {}", pairs(values.iter(), false))
 }
 
-/// A secure DTMF step has its expected input in `is`.
+/// Hides `is` in a secure DTMF step, where it holds the expected input.
 fn pairs<'v>(entries: impl Iterator<Item = (&'v String, &'v Value)>, is_secure: bool) -> String {
     let pairs = entries.map(|(key, value)| match key.as_str() {
         "is" if is_secure => format!("{key}={HIDDEN}"),
@@ -83,7 +83,7 @@ fn pairs<'v>(entries: impl Iterator<Item = (&'v String, &'v Value)>, is_secure: 
     pairs.collect::<Vec<_>>().join(", ")
 }
 
-/// Gateways and bots take API keys in `request` and `parameters`.
+/// `request` and `parameters` count as secret because gateways and bots take API keys there.
 pub(super) fn is_secret_key(key: &str) -> bool {
     matches!(key, "pin" | "request" | "parameters") || key.ends_with("_pin")
 }

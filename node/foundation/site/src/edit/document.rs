@@ -60,7 +60,7 @@ pub(super) fn tables<'d>(document: &'d mut DocumentMut, section: &str) -> Result
     document.get_mut(section).and_then(Item::as_array_of_tables_mut).ok_or_else(|| malformed(section))
 }
 
-/// The same for a `[section]`.
+/// A `[section]`, which is created or converted from inline form if necessary.
 pub(super) fn singleton<'d>(document: &'d mut DocumentMut, section: &str) -> Option<&'d mut Table> {
     if !document.contains_table(section) {
         let comments = comments_of(document, section);

@@ -1,4 +1,4 @@
-//! Authorisation of configuration changes. Edits and rollbacks are judged by their diff, key by key, before
+//! Authorisation of configuration changes. Edits and rollbacks are checked against their diff, key by key, before
 //! validation. Keys are allowlisted, so a new site key is admin-only until it is added here.
 
 mod campaign_limits;
@@ -19,8 +19,8 @@ use strowger_state::State;
 use self::scope::Scope;
 use super::{Draft, Files, Objects, Values, document, identity, schema, strings};
 
-/// The sections delegated to supervisors: the keys for all of them, and those that need an unscoped token because
-/// they affect other queues.
+/// The sections delegated to supervisors, each with the keys that any supervisor may set, and those that need an
+/// unscoped token because they affect other queues.
 const DELEGATED: [(&str, &str, &str); 12] = [
     (
         "campaign",
@@ -53,7 +53,8 @@ const DELEGATED: [(&str, &str, &str); 12] = [
 
 const TARGET_KEYS: [&str; 7] = ["target", "closed", "exit", "overflow", "no_agents", "keys", "otherwise"];
 
-/// Objects by section. In sections that are not delegated they are keyed by position, so that order counts.
+/// Objects by section. In sections that are not delegated they are keyed by position, so that reordering counts as a
+/// change.
 type Snapshot = BTreeMap<String, Objects>;
 
 /// The author of a change.
@@ -69,20 +70,20 @@ pub struct Editor {
     pub is_client_admin: bool,
     /// Extensions with a registered or provisioned phone, which are not spare.
     pub registered: BTreeSet<Extension>,
-    /// Extensions with voicemail, which outlasts its box.
+    /// Extensions with stored voicemail, which outlives its mailbox.
     pub with_voicemail: BTreeSet<Extension>,
     /// Extensions with a message, even a retained one, that arrived while they had no agent.
     pub with_private_voicemail: BTreeSet<Extension>,
-    /// Extensions whose forwarding leads to an external number.
+    /// Extensions that are forwarded to an external number.
     pub forwarded_outside: BTreeSet<Extension>,
     /// Agents that have a login.
     pub logins: BTreeSet<AgentId>,
-    /// The terms of names are recorded, so a reused campaign name cannot expose its predecessor's leads.
+    /// Ownership history is recorded, so a reused campaign name cannot expose its predecessor's leads.
     pub has_tenures: bool,
 }
 
 impl Editor {
-    /// An unscoped supervisor, with what the state knows about the use of extensions and agents.
+    /// An unscoped supervisor, with extension and agent usage taken from `state`.
     pub fn from_state(state: &State) -> Self {
         let mut editor = Self::default();
         let Some(active) = state.first_site() else {
@@ -99,7 +100,7 @@ impl Editor {
             .cloned()
             .collect();
         editor.logins = state.users.values().filter_map(|user| user.access.agent.clone()).collect();
-        // A member's extension gives access to the shared box.
+        // A member's extension gives access to the shared mailbox.
         let boxes = active.site.mailboxes.all.values();
         editor.with_voicemail.extend(boxes.flat_map(|spec| &spec.members).cloned());
         for row in state.messages.values() {
@@ -188,7 +189,8 @@ impl Editor {
             })
     }
 
-    /// An edit without effect has no diff, so its success would confirm a guess at a hidden value.
+    /// Checks an edit before it is applied: a no-op edit has no diff, so its success would confirm a guessed hidden
+    /// value.
     fn check_request(&self, scope: &Scope<'_>, edit: &SiteEdit) -> Result<(), OperatorError> {
         let section = schema::section(&edit.section)?;
         if !is_delegated(section.name) && !self.manages_outcomes(section.name) {

@@ -1,4 +1,4 @@
-//! The site text for auditors. It hides what the version history hides.
+//! Redacts the site text for auditors, hiding the same secrets as the version history.
 
 use strowger_platform::masking::HIDDEN;
 use toml::{Table, Value};

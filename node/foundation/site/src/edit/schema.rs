@@ -82,7 +82,7 @@ impl Section {
         }
     }
 
-    /// True for a key that only the object's name sets. A named route has a prefix as well.
+    /// True for a key that is derived from the object's name. A named route's `prefix` stays editable.
     pub(super) fn is_fixed(&self, key: &str) -> bool {
         self.identity_keys().contains(&key) && (self.name, key) != ("route", "prefix")
     }

@@ -241,7 +241,7 @@ fn history_shows_only_what_the_editor_may_read() {
     }
 }
 
-/// Uses only what a form has: the catalogue, and values as text.
+/// Uses only what is available to a form: the catalogue, and values as text.
 #[test]
 fn every_section_can_be_listed_edited_removed_and_added() {
     use crate::reference::tests::{example, files};

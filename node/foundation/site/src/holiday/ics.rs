@@ -1,5 +1,5 @@
-//! The days of an iCalendar file's all-day events (RFC 5545). Whatever could change them and is not supported is an
-//! error; descriptive properties, alarms and time zone definitions are skipped.
+//! Extracts the dates of an iCalendar file's all-day events (RFC 5545). Unsupported content that could affect the dates
+//! is an error; descriptive properties, alarms and time zone definitions are skipped.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +23,7 @@ struct Event {
     properties: Vec<Property>,
 }
 
-/// The days from the year `since` on. Recurrences end with the year `horizon`.
+/// The event dates from the year `since` onwards. Recurrences are expanded through the year `horizon`.
 pub(super) fn dates(bytes: &[u8], since: i16, horizon: i16) -> Result<BTreeSet<Date>, Error> {
     if bytes.len() > limits::CALENDAR_BYTES_MAX {
         return Err(Error::new("the calendar is larger than 2 MiB", "export only the holidays"));
@@ -71,7 +71,7 @@ fn malformed(what: impl Into<String>, line: u64) -> Error {
 }
 
 fn properties(bytes: &[u8]) -> Result<Vec<Property>, Error> {
-    // All that is interpreted is ASCII, so a fold within a UTF-8 sequence does no harm.
+    // Only ASCII is interpreted, so a fold within a UTF-8 sequence is harmless.
     let text = String::from_utf8_lossy(bytes).replace("\r\n", "\n").to_ascii_uppercase();
     let mut lines: Vec<(u64, String)> = Vec::new();
     for (line, text) in (1..).zip(text.trim_start_matches('\u{feff}').split(['\n', '\r'])) {
@@ -150,7 +150,7 @@ impl Event {
         self.find(name).map(|property| property.value.as_str())
     }
 
-    /// In days. DTEND is exclusive, but some generators repeat DTSTART for a single day.
+    /// The event's length in days. DTEND is exclusive, but some generators repeat DTSTART for a single day.
     fn length(&self, start: Date) -> Result<usize, Error> {
         let days = match (self.find("DTEND"), self.find("DURATION")) {
             (None, None) => 1,
@@ -175,7 +175,7 @@ impl Event {
         starts.insert(start);
         if let Some(property) = self.find("RRULE") {
             let rule = Rule::parse(&property.value, start).map_err(|error| error.at(property.line))?;
-            // An occurrence may extend over the turn of the year.
+            // A multi-day occurrence may span the year boundary.
             starts.extend(rule.occurrences(horizon).filter(|date| date.year() >= since - 1));
         }
         Ok(&starts - &self.listed("EXDATE")?)
@@ -188,7 +188,7 @@ impl Event {
 }
 
 impl Property {
-    /// Exchange writes all-day events as local midnight to midnight.
+    /// Accepts a midnight time, since Microsoft Exchange writes all-day events as local midnight to midnight.
     fn date(&self, text: &str) -> Result<Date, Error> {
         let text = text.strip_suffix("T000000").unwrap_or(text);
         if text.contains('T') {

@@ -1,4 +1,5 @@
-//! Checks an imported Follow Me list against the dial plan, so that a dry run reports what would be left out.
+//! Checks an imported Follow Me list against the dial plan, so that a dry run reports the numbers that would be
+//! dropped.
 
 use strowger_dialplan::directory::Directory;
 use strowger_dialplan::numbering::Subscriber;

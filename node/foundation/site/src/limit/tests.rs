@@ -1,4 +1,4 @@
-//! Limits, prices and closed numbers as sites write them.
+//! Tests for outbound limits, rates and call barring.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use strowger_model::site::Numbering;
 use super::super::read;
 use super::*;
 
-/// A site with these keys of the tenant, of an extension, and further sections.
+/// Parses a site with these tenant keys, extension keys and extra sections.
 fn site(tenant: &str, extension: &str, more: &str) -> Result<Site, OperatorError> {
     let text = format!(
         r#"[cluster]
@@ -40,7 +40,7 @@ fn opened_countries_are_told_as_they_are() {
     assert_eq!(describe_exceptions(&everywhere), ["1001 may also call all"]);
 }
 
-/// True if the extension may call this number outside.
+/// Whether the extension may call this external number.
 fn may(site: &Site, extension: &str, number: &str) -> bool {
     let limits = &site.extensions[&Extension::from(extension)].limits;
     limits.allows_number(&site.tariff.numbers, &site.normalize_number(number), true)
@@ -194,7 +194,7 @@ number = "4500"
 target = "outside:90043123456"
 "#;
     let site = site("country = \"DE\"", "", more).expect("valid");
-    // Its partner in Vienna, and an extension of the old exchange.
+    // A partner in Vienna, and an extension on the legacy PBX.
     for (number, is_open) in [("0043123456", true), ("0043123457", false), ("1180", true)] {
         assert_eq!(may(&site, "1001", number), is_open, "{number}");
     }

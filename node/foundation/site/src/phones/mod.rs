@@ -1,12 +1,12 @@
-//! Phones that set themselves up: their models, tables of them, and what each is told.
+//! Phone auto-provisioning: models, phone tables and per-phone configuration.
 //!
-//! | module | what it does |
+//! | module | purpose |
 //! |---|---|
-//! | [`models`] | the models: names of files, templates |
-//! | `settings`, `zone` | what a phone is told: lines, service addresses, lamps, time zone |
-//! | [`template`] | turns that into the file of a model |
+//! | [`models`] | supported models: file names and templates |
+//! | `settings`, `zone` | per-phone settings: lines, service addresses, BLF keys, time zone |
+//! | [`template`] | renders the settings as a model's configuration file |
 //! | [`phonebook`] | the company phonebook, in each vendor's format |
-//! | [`table`] | phones as people write them |
+//! | [`table`] | parses phone tables |
 
 pub(crate) mod feature_keys;
 pub mod models;
@@ -25,26 +25,25 @@ use strowger_model::site::Site;
 use self::models::ResolvedModel;
 pub use self::settings::{Settings, blf_target, servers};
 
-/// The file with the certificate of the cluster's authority, which phones need for TLS.
+/// File name of the cluster CA certificate, which phones need for TLS.
 pub const AUTHORITY: &str = "ca.crt";
 
 /// The ports that phones use, the same on every node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, SmartDefault)]
 pub struct Ports {
-    /// For their files, over TCP.
+    /// Provisioning files, over TCP.
     #[default(8_088)]
     pub files: u16,
-    /// For SIP over UDP.
+    /// SIP over UDP.
     #[default(5_060)]
     pub sip: u16,
-    /// For SIP over TLS.
+    /// SIP over TLS.
     #[default(5_061)]
     pub tls: u16,
 }
 
-/// The address to enter at a phone, or to put into DHCP option 66. It is that of the service address
-/// that the phone uses first, which another node takes over when its holder dies. `None` while the
-/// site names no networks of phones, since nobody gets a file then.
+/// The provisioning URL to enter on a phone or in DHCP option 66. It uses the phone's primary service address, which
+/// fails over to another node. `None` if the site lists no provisioning networks, since no files are served then.
 pub fn url(site: &Site, phone: Mac, model: Option<&ResolvedModel>, ports: Ports) -> Option<String> {
     if site.provisioning.networks.is_empty() {
         return None;

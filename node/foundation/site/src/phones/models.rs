@@ -1,37 +1,37 @@
-//! The models of phones: which files they ask for, and the template of each.
+//! Supported phone models: the files they request, and their templates.
 
 use std::borrow::Cow;
 
 use strowger_model::ids::{BlobId, Mac};
 use strowger_model::site::Site;
 
-/// Letters of a hardware address in the name of a file.
+/// Length of a MAC address in a file name.
 const MAC_LETTERS: usize = 12;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PhoneVendor {
-    /// Asks for `<mac>.cfg`, and before for a file of its model.
+    /// Requests a per-model file, then `<mac>.cfg`.
     Yealink,
-    /// Asks for `<mac>.cfg` if it was told so.
+    /// Requests `<mac>.cfg` if the provisioning URL names that file.
     Fanvil,
-    /// Asks for `cfg<mac>.xml`, and before for files of another form.
+    /// Requests files in other formats, then `cfg<mac>.xml`.
     Grandstream,
-    /// Asks for `snom<model>-<MAC>.htm`, and before for a file of its model.
+    /// Requests a per-model file, then `snom<model>-<MAC>.htm`.
     Snom,
-    /// Asks for the master file `<mac>.cfg`, which names `poly<mac>.cfg`.
+    /// Requests the master file `<mac>.cfg`, which references `poly<mac>.cfg`.
     Poly,
 }
 
-/// How the values in a template are made harmless.
+/// How template values are escaped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TemplateEscaping {
-    /// A line for each setting.
+    /// One setting per line.
     Lines,
     Xml,
 }
 
 impl PhoneVendor {
-    /// Whether one of its phones asks for its own settings by this name.
+    /// Whether the vendor's phones request their device configuration under this name.
     fn takes(self, asked: &RequestedFile) -> bool {
         let (before, ending) = (asked.before.as_str(), asked.ending.as_str());
         match self {
@@ -49,8 +49,7 @@ impl PhoneVendor {
         }
     }
 
-    /// The name of a file to be entered at a phone after the address of the exchange. Most add it
-    /// themselves.
+    /// The file name to append to the provisioning URL. Most phones append it themselves.
     pub fn url_file_name(self) -> &'static str {
         match self {
             Self::Fanvil => "$mac.cfg",
@@ -59,17 +58,17 @@ impl PhoneVendor {
     }
 }
 
-/// A model of phones, or several that take the same settings.
+/// A phone model, or a family of models that share a configuration format.
 #[derive(Debug)]
 pub struct Model {
-    /// Its name in commands.
+    /// The name used in commands.
     pub name: &'static str,
-    /// The phones it stands for.
+    /// The phones that it covers.
     pub phones: &'static str,
     pub maker: PhoneVendor,
-    /// Extensions one of them can have.
+    /// Maximum number of SIP accounts.
     pub lines: usize,
-    /// Keys beside the display that can be lamps, those of the lines included.
+    /// Programmable keys usable for BLF, including the line keys.
     pub keys: usize,
     template: &'static str,
 }
@@ -93,8 +92,7 @@ const fn model(
 
 use PhoneVendor::{Fanvil, Grandstream, Poly, Snom, Yealink};
 
-/// All models. Where several have different numbers of keys, the largest counts: a phone passes
-/// over keys that it does not have.
+/// The built-in models. A family uses its largest key count, since phones ignore keys they do not have.
 #[rustfmt::skip]
 pub static MODELS: &[Model] = &[
     model("yealink-t2x", "Yealink T21 to T29", Yealink, (6, 27), YEALINK),
@@ -117,9 +115,9 @@ pub fn built_in(name: &str) -> Option<&'static Model> {
 }
 
 pub struct ResolvedModel {
-    /// The built-in model, or the one it is like.
+    /// The built-in model, or the one that a custom model is based on.
     pub model: &'static Model,
-    /// The template of the site's own.
+    /// The site's custom template.
     pub own: Option<BlobId>,
 }
 
@@ -130,7 +128,7 @@ impl ResolvedModel {
     }
 }
 
-/// The model with this name in a site. One of its own may have the name of a built-in one.
+/// Finds a model by name. A custom model may override a built-in one.
 pub fn find_model(site: &Site, name: &str) -> Option<ResolvedModel> {
     let own = site.provisioning.models.get(name);
     let model = built_in(own.map_or(name, |own| &own.like))?;
@@ -144,18 +142,18 @@ pub fn names(site: &Site) -> Vec<Cow<'_, str>> {
     built_in.chain(own.map(|name| name.as_str().into())).collect()
 }
 
-/// The name of a file that a phone asks for, if it has a hardware address.
+/// A requested file name that contains a MAC address.
 #[derive(Debug, PartialEq, Eq)]
 pub struct RequestedFile {
     pub mac: Mac,
-    /// The letters before it, in small ones.
+    /// The text before the MAC address, in lower case.
     before: String,
-    /// The letters behind the last dot, in small ones.
+    /// The file extension, in lower case.
     ending: String,
 }
 
 impl RequestedFile {
-    /// Reads the path of a request. Folders do not matter.
+    /// Parses a request path, ignoring directories.
     pub fn from_path(path: &str) -> Option<Self> {
         let name = path.rsplit('/').next()?;
         let (stem, ending) = name.rsplit_once('.')?;
@@ -168,19 +166,18 @@ impl RequestedFile {
         })
     }
 
-    /// Whether a phone of this maker gets its own settings by this name.
+    /// Whether this is the name of the device configuration for this vendor.
     pub fn is_device_config(&self, maker: PhoneVendor) -> bool {
         maker.takes(self)
     }
 
-    /// The master file that points a Poly phone to its settings, if that is what it asks for.
+    /// The master file that points a Poly phone to its settings, if that is the requested file.
     pub fn master_file(&self, maker: PhoneVendor) -> Option<String> {
         (maker == Poly && self.before.is_empty())
             .then(|| format!("<?xml version=\"1.0\"?>\n<APPLICATION CONFIG_FILES=\"poly{}.cfg\"/>\n", self.mac))
     }
 
-    /// Whether Yealink phones ask by this name for what all phones of one model share, such as
-    /// `y000000000044.cfg`.
+    /// Whether this is a Yealink per-model common configuration, such as `y000000000044.cfg`.
     pub fn is_shared(&self) -> bool {
         self.before == "y" && self.ending == "cfg" && self.mac.0.starts_with(&[0; 4])
     }

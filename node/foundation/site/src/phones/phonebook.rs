@@ -21,7 +21,7 @@ const POLY_NAME_BYTES: usize = 40;
 #[derive(Clone, Debug, Serialize)]
 pub struct Phonebook {
     pub url: String,
-    /// The same without scheme and file name.
+    /// The URL without the scheme and file name.
     pub path: String,
     /// Sorted by name.
     pub entries: Vec<PhonebookEntry>,
@@ -45,10 +45,10 @@ impl Phonebook {
     }
 }
 
-/// The phone whose phonebook a path names: `MAC/phonebook.xml`, or Poly's `MAC-directory.xml`.
+/// The MAC address in a phonebook path: `MAC/phonebook.xml`, or Poly's `MAC-directory.xml`.
 pub fn requested_by(path: &str) -> Option<Mac> {
     let stem = path.strip_suffix("-directory.xml").or_else(|| path.strip_suffix(FILE_NAME)?.strip_suffix('/'))?;
-    // Every Poly phone also asks for the global directory, which must not count as guessing a MAC address.
+    // Every Poly phone also requests the global directory, which must not count as MAC address guessing.
     stem.rsplit('/').next()?.parse().ok().filter(|mac| *mac != Mac([0; 6]))
 }
 
@@ -113,7 +113,7 @@ fn listed(site: &Site) -> impl Iterator<Item = (Option<&ClientName>, &str, &str)
     contacts.map(|one| (one.client.as_ref(), one.name.as_str(), one.number.as_str())).chain(extensions)
 }
 
-/// Names each phonebook that is too long for a phone.
+/// Warns about each phonebook that exceeds a phone's capacity.
 pub(crate) fn overflow_warnings(site: &Site) -> Vec<String> {
     let mut counts: BTreeMap<_, usize> = BTreeMap::new();
     if site.provisioning.has_phonebook {

@@ -1,4 +1,4 @@
-//! The settings that a phone gets, whatever form its file has.
+//! Vendor-neutral phone settings.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -15,38 +15,37 @@ use super::zone::{DstRule, DstTransition, Zone};
 use super::{AUTHORITY, Ports};
 use crate::limits;
 
-/// The values that templates can use.
+/// The variables available to templates.
 #[derive(Clone, Debug, Serialize)]
 pub struct Settings {
-    /// The hardware address: twelve hexadecimal digits in small letters.
+    /// The MAC address as twelve lower-case hex digits.
     pub mac: String,
     pub model: String,
-    /// The lines, one for each extension.
+    /// One line per extension.
     pub lines: Vec<Line>,
-    /// The numbers of the model's lines that have no extension. The phone may still have one there
-    /// that was taken away.
+    /// The numbers of the model's unused lines, where the phone may still have an account that was since removed.
     pub spare: Vec<usize>,
-    /// The name by which the phone logs in, on all its lines.
+    /// The SIP authentication user for all lines.
     pub login: String,
-    /// The password to it; absent if the phone has it already. A template that writes it all the
-    /// same must fail, or the phone would lose the one that it has.
+    /// The SIP password; absent if the phone already has it. A template that renders it regardless must fail, or the
+    /// phone would lose its password.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub password: Option<String>,
-    /// The service addresses, beginning with the one that the phone is to use.
+    /// The service addresses, primary first.
     pub servers: Vec<Server>,
-    /// `off`, `wanted` or `required`: what the site says about encryption, for its most careful extension.
-    /// Unless it is `off`, the phone is to use TLS, and SRTP where the line can.
+    /// The strictest encryption policy of the phone's extensions: `off`, `wanted` or `required`. Unless it is `off`,
+    /// the phone uses TLS, and SRTP where the line supports it.
     pub secure: &'static str,
-    /// Where the phone finds the certificate of the exchange's own authority, in PEM.
+    /// The URL of the cluster CA certificate (PEM).
     pub authority: String,
-    /// How long a registration is to last, s.
+    /// The registration expiry.
     pub expires_s: u32,
     pub auto_answer: bool,
-    /// The lamps, as many as the model has keys for.
+    /// The BLF keys, limited to the model's key count.
     pub lamps: Vec<BlfKey>,
-    /// The code that picks up a call of a colleague, with the extension behind it.
+    /// The directed pickup code, dialled before an extension.
     pub pickup: String,
-    /// The code that plays the messages of the extension.
+    /// The voicemail retrieval code.
     pub messages: String,
     pub zone: Zone,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -55,10 +54,10 @@ pub struct Settings {
 
 #[derive(Clone, Debug, Serialize)]
 pub struct Line {
-    /// From 1.
+    /// 1-based.
     pub number: usize,
     pub extension: String,
-    /// The name on the display.
+    /// The display label.
     pub label: String,
 }
 
@@ -73,9 +72,9 @@ pub struct Server {
 
 #[derive(Clone, Debug, Serialize)]
 pub struct BlfKey {
-    /// The key, from 1. The first keys are those of the lines.
+    /// The 1-based key position. Line keys come first.
     pub key: usize,
-    /// The number whose state it shows, and that it dials.
+    /// The number that it monitors and dials.
     pub number: String,
     pub label: String,
 }
@@ -91,7 +90,7 @@ impl Settings {
     ) -> Option<Self> {
         let extensions = phone.extensions.iter();
         let extensions = extensions.filter(|one| site.extensions.contains_key(one));
-        // A phone with several lines shows the others by their extensions.
+        // The label applies to the first line; further lines show their extension.
         let label = |number, extension: &Extension| match phone.label.as_str() {
             label if number == 1 && !label.is_empty() => label.to_owned(),
             _ => extension.to_string(),
@@ -143,7 +142,7 @@ impl Settings {
         })
     }
 
-    /// Settings with everything that there may be, to try templates with.
+    /// Fully populated settings for validating templates.
     pub fn sample() -> Self {
         let text = |text: &str| text.to_owned();
         let line =
@@ -181,8 +180,8 @@ impl Settings {
     }
 }
 
-/// The default network's addresses in the order in which a phone is to use them. Each phone begins with
-/// another one, so that the nodes share the phones. Where there are IPv4 addresses, phones get these.
+/// The default network's addresses, in the phone's order of preference. The order is rotated by MAC address to spread
+/// phones across nodes. IPv6 addresses are used only if there is no IPv4 address.
 pub fn servers(site: &Site, phone: Mac) -> impl Iterator<Item = IpAddr> {
     let all = site.addresses_by_network().into_iter().next().unwrap_or_default();
     let has_v4 = all.iter().any(IpAddr::is_ipv4);
@@ -194,8 +193,8 @@ pub fn servers(site: &Site, phone: Mac) -> impl Iterator<Item = IpAddr> {
     addresses.into_iter().cycle().skip(first).take(count)
 }
 
-/// The number and name of a lamp's target. A queue, ring group, menu, flow or mailbox has the first number
-/// that leads to it. The mailbox of an extension needs none: its key plays the messages.
+/// The number and label of a BLF target. A queue, ring group, menu, flow or mailbox uses the first number that routes
+/// to it. An extension's mailbox needs no number: its key dials voicemail retrieval.
 pub fn blf_target(site: &Site, target: &Target) -> Option<(String, String)> {
     match target {
         Target::Extension(extension) => {
@@ -218,7 +217,7 @@ pub fn blf_target(site: &Site, target: &Target) -> Option<(String, String)> {
     }
 }
 
-/// The code that plays the messages of an extension, if the target is its mailbox.
+/// The voicemail retrieval number, if the target is an extension's mailbox.
 fn messages_of(site: &Site, target: &Target) -> Option<String> {
     let Target::Script(script) = target else {
         return None;

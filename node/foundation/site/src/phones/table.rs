@@ -1,4 +1,4 @@
-//! Phones as people write them: one by one, or as a table in CSV.
+//! Parses phone definitions, individually or from a CSV table.
 
 use std::collections::BTreeMap;
 
@@ -13,10 +13,10 @@ use strowger_platform::toml_reader::nearest;
 use super::{blf_target, feature_keys, models};
 use crate::sheet::{InvalidSheet, Sheet};
 
-/// A mistake in the wish for a phone: what is wrong, and what to do.
+/// A phone request error: the message and a hint.
 pub type PhoneValidationError = (String, String);
 
-/// Reads a wish for a phone. Whatever it names has to be in the site.
+/// Validates a phone request. Everything it references must exist in the site.
 pub fn parse_request(site: &Site, wish: PhoneRequest) -> Result<PhoneSpec, PhoneValidationError> {
     let mac = wish.mac.parse::<Mac>().map_err(|error| {
         let next = "use the 12 hex digits from the label on the back of the phone";

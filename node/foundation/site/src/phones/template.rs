@@ -1,8 +1,7 @@
-//! Templates of phones' settings: text with places for the values of [`Settings`].
+//! Renders phone configuration templates with the variables of [`Settings`].
 //!
-//! A value cannot break out of its place. In XML its signs are written as such; in files with a
-//! line for each setting it stays on its line. Templates of administrators are bounded in what
-//! they may do and write.
+//! Values cannot inject settings: they are escaped in XML, and cannot span lines in line-based formats. Custom
+//! templates are limited in execution time and output size.
 
 use std::fmt::Write as _;
 
@@ -14,10 +13,10 @@ use super::models::TemplateEscaping;
 use super::settings::Settings;
 use crate::limits;
 
-/// Fills in a template.
+/// Renders a template.
 ///
 /// # Errors
-/// The line of the template, and why it cannot be used.
+/// The template line and the error message.
 pub fn render(template: &str, form: TemplateEscaping, settings: &Settings) -> Result<String, (usize, String)> {
     let place = |error: &Error| (error.line().unwrap_or(1), words(error));
     let mut engine = Environment::new();
@@ -68,7 +67,7 @@ pub(super) fn escaped(value: &str, form: TemplateEscaping) -> String {
         };
         match name {
             Some(name) => {
-                // Writing into a text cannot fail.
+                // Writing to a `String` cannot fail.
                 let _ = write!(text, "&{name};");
             }
             None => text.push(letter),
@@ -82,14 +81,14 @@ mod tests {
     use super::super::models::MODELS;
     use super::*;
 
-    /// Signs that mean something in one of the forms, or to the template engine.
+    /// Characters that are special in an output format or to the template engine.
     const ODD: &str = "a&b<c>\"d\"'e' #;=%{{f}}{% g %}\\ü";
 
     fn with_password(password: Option<&str>) -> Settings {
         Settings { password: password.map(str::to_owned), ..Settings::sample() }
     }
 
-    /// The files of all models, as they are stored beside the templates.
+    /// Compares each model's output with its golden file.
     #[test]
     fn each_model_has_the_file_that_its_phones_want() {
         let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/src/phones/golden");

@@ -1,7 +1,7 @@
-//! Time zones as phones want them: not by name, but as a rule for the years to come.
+//! Time zones for phones, which need a POSIX `TZ` rule rather than a name.
 //!
-//! The IANA database has such a rule for each zone, in the form of the environment variable `TZ`:
-//! `CET-1CEST,M3.5.0,M10.5.0/3`. Some phones take it as it is, the others its parts.
+//! The IANA database has such a rule for each zone, such as `CET-1CEST,M3.5.0,M10.5.0/3`. Some phones accept it
+//! verbatim; others need its components.
 
 use serde::Serialize;
 
@@ -10,19 +10,19 @@ const DAY: i32 = 24 * HOUR;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Zone {
-    /// Its name in the IANA database.
+    /// The IANA name.
     pub name: String,
     pub rule: String,
-    /// How far its time is ahead of UTC outside summer time, s.
+    /// The standard time offset from UTC, positive east of Greenwich.
     pub offset_s: i32,
-    /// The same in hours, such as `+1`, `-3:30` or `0`.
+    /// The offset in hours, such as `+1`, `-3:30` or `0`.
     pub offset: String,
     pub summer: Option<DstRule>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct DstRule {
-    /// How far clocks are put forward, s.
+    /// The DST shift.
     pub extra_s: i32,
     pub begins: DstTransition,
     pub ends: DstTransition,
@@ -32,16 +32,16 @@ pub struct DstRule {
 pub struct DstTransition {
     /// 1 is January.
     pub month: u32,
-    /// The first to fourth such day of the month; 5 is the last one.
+    /// The occurrence of the weekday in the month, 1 to 4; 5 means the last.
     pub week: u32,
     /// 0 is Sunday.
     pub weekday: u32,
-    /// By the clock before the change.
+    /// In local time before the transition.
     pub hour: u32,
 }
 
 impl Zone {
-    /// The zone with this name. One that the database does not have is like UTC.
+    /// Looks up a zone by IANA name, falling back to UTC.
     pub fn from_name(name: &str) -> Self {
         let system = jiff::tz::TimeZone::get(name).ok().and_then(|zone| {
             let directory = std::env::var_os("TZDIR").unwrap_or_else(|| "/usr/share/zoneinfo".into());
@@ -67,7 +67,7 @@ impl Zone {
         let clocks = after_name(clocks)?;
         let end = clocks.find(|one: char| !is_time(one)).unwrap_or(clocks.len());
         let (usual, summer) = clocks.split_at_checked(end)?;
-        // West of Greenwich is positive there.
+        // POSIX offsets are positive west of Greenwich.
         let mut zone = Self::fixed(name, rule, -seconds(usual)?);
         if summer.is_empty() {
             return Some(zone);
@@ -79,7 +79,7 @@ impl Zone {
         let (begins, ends) = changes.split_once(',')?;
         let (begins, ends) = (DstTransition::read(begins)?, DstTransition::read(ends)?);
         let extra_s = ahead - zone.offset_s;
-        // Ireland has its usual time in summer, and puts clocks back for the winter.
+        // Negative DST: Ireland's standard time is its summer time.
         let (begins, ends) = if extra_s < 0 {
             zone.offset_s = ahead;
             zone.offset = hours(ahead);
@@ -93,8 +93,8 @@ impl Zone {
 }
 
 impl DstTransition {
-    /// Reads such as `M10.5.0/3`. Phones know only the hours of a day, so that a time before or
-    /// after the day becomes one of its neighbour.
+    /// Parses a transition such as `M10.5.0/3`. Phones accept only hours within a day, so a time outside that range
+    /// moves to the adjacent weekday.
     fn read(text: &str) -> Option<Self> {
         let (day, time) = text.split_once('/').unwrap_or((text, "2"));
         let mut parts = day.strip_prefix('M')?.split('.').map(str::parse::<u32>);
@@ -111,7 +111,7 @@ impl DstTransition {
     }
 }
 
-/// The rest after the name of a clock, such as `CET` or `<+0330>`.
+/// Skips a zone abbreviation such as `CET` or `<+0330>`.
 fn after_name(text: &str) -> Option<&str> {
     match text.strip_prefix('<') {
         Some(quoted) => quoted.split_once('>').map(|(_, rest)| rest),
@@ -123,7 +123,7 @@ fn is_time(one: char) -> bool {
     one.is_ascii_digit() || "+-:".contains(one)
 }
 
-/// Reads such as `-3:30`.
+/// Parses an offset such as `-3:30` into seconds.
 fn seconds(text: &str) -> Option<i32> {
     let (sign, digits) = match text.strip_prefix('-') {
         Some(digits) => (-1, digits),
@@ -168,9 +168,9 @@ mod tests {
             ("America/New_York", "-5", Some((3_600, change(3, 2, 0, 2), change(11, 1, 0, 2)))),
             ("America/St_Johns", "-3:30", Some((3_600, change(3, 2, 0, 2), change(11, 1, 0, 2)))),
             ("Australia/Lord_Howe", "+10:30", Some((1_800, change(10, 1, 0, 2), change(4, 1, 0, 2)))),
-            // Usual time in summer.
+            // Negative DST.
             ("Europe/Dublin", "0", Some((3_600, change(3, 5, 0, 1), change(10, 5, 0, 2)))),
-            // Thursday at 26 o'clock.
+            // Thursday at 26:00.
             ("Asia/Jerusalem", "+2", Some((3_600, change(3, 4, 5, 2), change(10, 5, 0, 2)))),
             // An hour before Sunday begins.
             ("America/Nuuk", "-2", Some((3_600, change(3, 5, 6, 23), change(10, 5, 0, 0)))),

@@ -51,7 +51,7 @@ pub(crate) fn apply_survey_defaults(site: &mut Site) {
     }
 }
 
-/// Warns of the questions whose choices are unknown.
+/// Warns about survey questions whose choices are unknown.
 pub(crate) fn survey_warnings(site: &Site) -> Vec<String> {
     let warnings = unrestricted_questions(site).into_iter().map(|(name, _, variable)| {
         format!(

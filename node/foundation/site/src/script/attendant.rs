@@ -128,7 +128,7 @@ impl SiteReader<'_> {
         let suffix = template.rsplit('}').next().unwrap_or_default();
         let candidates = match prefix.split_once(':') {
             Some(("extension" | "mailbox", _)) => Vec::new(),
-            // These have no client, and may lead outside or past a PIN.
+            // These belong to no client, and may route to an external number or bypass a PIN.
             Some(("ring_group" | "menu" | "flow", "")) => {
                 return invalid("limit the choice with a fixed prefix, as in \"menu:main-{lang}\"");
             }

@@ -1,6 +1,7 @@
-//! The default `accept` of a survey question: the choices that its text or branches offer.
+//! Infers the default `accept` of a survey question from the choices in its text or branches.
 //!
-//! Rejecting a real answer is worse than storing a stray one, so doubtful wording yields a wider set, or none.
+//! Rejecting a valid answer is worse than storing an invalid one, so ambiguous wording yields a wider set, or no
+//! restriction.
 
 use std::collections::BTreeSet;
 
@@ -11,14 +12,14 @@ const CHINESE_NUMBERS: &str = "零 一 二 三 四 五 六 七 八 九 十";
 const PRESS: &str = "press dial enter choose select 按";
 const RANGE: &str = "to through - – ~ 到 至";
 const OR: &str = "or 或";
-/// A number before one of these is no key.
+/// A number followed by one of these is not a DTMF choice.
 const UNITS: &str = "minutes hours day days week weeks month months year years times digit digits % 天 周 个 年 岁 位";
-/// They ask for a quantity, so numbers are choices only after an instruction to press them.
+/// These mark a question about a quantity, in which numbers are choices only after an instruction to press them.
 const QUANTITY: &str = "many old number 少 几";
-/// They leave a list of choices incomplete.
+/// Phrases that mark a list of choices as incomplete.
 const OPEN_ENDED: [&str; 5] = ["so on", "etc.", "other key", "类推", "其他键"];
 
-/// The answers to the question `ask`, which `rest` follows in its flow; empty if they are unknown.
+/// The valid answers to `collect`, which is followed by the steps in `rest`; empty if they cannot be inferred.
 pub(super) fn answers(ask: &CollectSpec, rest: &[FlowStep]) -> Vec<(u32, u32)> {
     let DigitRule::Any { most, into, .. } = &ask.digits else {
         return Vec::new();
@@ -46,7 +47,7 @@ pub(super) fn answers(ask: &CollectSpec, rest: &[FlowStep]) -> Vec<(u32, u32)> {
     ranges
 }
 
-/// True if keys 1 and 2 lead to different targets, and input without a branch is treated like no input.
+/// True if digits 1 and 2 branch to different targets, and other input is treated like no input.
 fn is_menu(ask: &CollectSpec, branches: &[(u32, &IvrTarget)], rest: &[FlowStep]) -> bool {
     let target = |wanted: u32| branches.iter().find(|(key, _)| *key == wanted).map(|(_, go)| *go);
     target(1).zip(target(2)).is_some_and(|(one, two)| one != two)

@@ -1,4 +1,4 @@
-//! The step `record` of a flow in a site file: something that callers say.
+//! The `record` flow step, which records the caller.
 
 use strowger_api::SITE_SPOKEN;
 use strowger_model::site::{FlowStep, RecordStep, RecordingOwner, Script, Site, Target};
@@ -10,7 +10,7 @@ use super::{DraftKey, FlowStepDraft, Kind, heard_words, kind};
 use crate::bind;
 use crate::naming::value_error;
 
-/// How long callers may speak unless the site says otherwise, ms.
+/// Default maximum recording length.
 pub(super) const SPEAK_MS: u64 = 60_000;
 
 pub(super) const KIND: Kind =
@@ -60,7 +60,7 @@ pub(crate) const KEYS: &[DraftKey] = &[
     DraftKey::seconds("speak_s", "60", 5..=300, "maximum recording length", |step| &mut step.speak_ms).since(1),
 ];
 
-/// The step that a draft describes, once its keys were checked.
+/// Builds the step from a draft whose keys have been checked.
 pub(super) fn build_step(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<FlowStep, OperatorError> {
     let questions = ["ask", "say", "play"].into_iter();
     let questions = questions.filter(|key| part.key_location(key).is_some());
@@ -81,7 +81,7 @@ pub(super) fn build_step(draft: FlowStepDraft, part: &Part<'_, '_>) -> Result<Fl
     }))
 }
 
-/// The step as the list of changes shows it.
+/// Formats the step for diffs.
 pub(super) fn format_step(step: &RecordStep) -> String {
     let (heard, into) = (heard_words(&step.prompt), &step.into);
     let owner = step.owner.as_ref().map(|owner| format!(" for {owner}"));
@@ -96,7 +96,7 @@ pub(super) fn format_step(step: &RecordStep) -> String {
     )
 }
 
-/// A menu or flow with a text that would say the id of a recording, and the name of that value.
+/// Finds a menu or flow whose TTS prompt would speak a recording ID, and the variable's name.
 pub(super) fn find_spoken_recording_id(site: &Site) -> Option<(Script, String)> {
     let steps = || site.flows.values().flat_map(|flow| &flow.steps);
     let is_recorded = |name: &str| steps().any(|step| matches!(step, FlowStep::Record(record) if record.into == name));

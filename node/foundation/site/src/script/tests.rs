@@ -1,4 +1,4 @@
-//! Tables of good and bad menus and flows.
+//! Tests for valid and invalid IVR menus and flows.
 
 use std::collections::BTreeMap;
 
@@ -104,7 +104,7 @@ fn a_changed_menu_is_listed_with_what_changed() {
     assert!(!lines.contains("flow order"), "{lines}");
 }
 
-/// Each row: what is changed in the menu and flow above, into what, the line, and words of the message.
+/// The text to replace in the menu and flow above, its replacement, the error line, and a substring of the error.
 const MISTAKES: &[(&str, &str, u32, &str)] = &[
     ("queue:main", "queue:sales", 4, "unknown queue `sales`"),
     ("flow:order", "flow:ordr", 4, "did you mean `order`?"),
@@ -175,7 +175,7 @@ fn a_step_that_records_names_the_value_and_for_whom() {
     assert!(lines.contains("+ flow order"), "{lines}");
 }
 
-/// The flow above, which says this text instead of its first sound.
+/// Parses the site with the flow's first prompt replaced by this TTS text.
 fn saying(text: &str, voice: &str) -> Result<ParsedSite, OperatorError> {
     let step = format!("{{say = \"{text}\"}}");
     let flow = FLOW_ORDER.replacen("{play = \"hello.wav\"}", &step, 1);

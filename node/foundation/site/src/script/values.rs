@@ -1,4 +1,4 @@
-//! The values of flows: which steps set them, and which use them.
+//! Flow variables: which steps set them, and which use them.
 
 use strowger_model::ids::{FlowName, LookUpName};
 use strowger_model::ivr::flow::lookup::placeholders;
@@ -10,7 +10,7 @@ pub(crate) fn steps(site: &Site) -> impl Iterator<Item = (&FlowName, &FlowStep)>
     flows.flat_map(|(flow, spec)| spec.steps.iter().map(move |step| (flow, step)))
 }
 
-/// The values that are found at a place.
+/// The variables that a lookup returns.
 fn fields<'s>(site: &'s Site, place: &LookUpName) -> Vec<&'s str> {
     let spec = site.look_ups.get(place);
     let fields = spec.into_iter().flat_map(|spec| &spec.fields);

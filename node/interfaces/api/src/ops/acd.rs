@@ -20,10 +20,11 @@ operations! {
     /// Returns a queue.
     queue_show(name): GET "/v1/queues/{name}" -> Queue,
         "queue show" [Queues, Queues, No], Standard, errors [404];
-    /// Lends an agent to a queue, or renews the loan. The queue's skill requirements are waived. Returns the queue.
+    /// Temporarily assigns an agent to a queue, or renews the assignment. The queue's skill requirements are waived.
+    /// Returns the queue.
     queue_add_agent(): POST "/v1/loans" body(NewLoan) -> Queue,
         "queue add-agent" [Queues, No, No], Standard, errors [404, 409];
-    /// Ends a loan early; an active call continues. Returns the queue.
+    /// Ends a temporary assignment early; an active call continues. Returns the queue.
     queue_remove_agent(queue = "Queue name", agent = "Agent ID"): DELETE "/v1/loans/{queue}/{agent}" -> Queue,
         "queue remove-agent" [Queues, No, No], Standard, errors [404];
     /// Lists pending callbacks.
@@ -140,6 +141,6 @@ pub struct CoverageQuery {
     pub period: Option<String>,
     /// Only the pool that contains this queue.
     pub queue: Option<String>,
-    /// The share of scheduled time that is lost, from 0 (default) to below 1.
+    /// The fraction of scheduled time that is lost, from 0 (default) to below 1.
     pub shrinkage: Option<f64>,
 }

@@ -6,13 +6,13 @@ use utoipa::ToSchema;
 use crate::*;
 
 operations! {
-    /// Shows cluster time, and the time by which data expires.
+    /// Shows cluster time, and the time used for data retention.
     clock_show(): GET "/v1/clock" -> ClusterClock,
         "clock show" [Yes, Yes, No], Standard;
     /// Confirms today's date. Data that has expired by that date is then deleted.
     clock_confirm(): POST "/v1/clock/confirm" body(DateConfirmation) -> ClusterClock,
         "clock confirm" [No, No, No], Standard, errors [400, 503], ui [Destructive];
-    /// Shows the trusted CAs, and how far each node is in a CA rotation.
+    /// Shows the trusted CAs, and each node's progress in a CA rotation.
     ca_show(): GET "/v1/ca" -> CaStatus,
         "ca show" [All, All, No], Standard, ui [Hidden];
     /// Returns the CA certificates that a client should trust.
@@ -24,7 +24,7 @@ operations! {
     /// Signs all certificates with the staged CA. Clients that do not trust it can no longer connect.
     ca_activate(): POST "/v1/ca/activate" body(CaStepOptions) -> CaStatus,
         "ca activate" [No, No, No], Standard + Essential, errors [409, 503], ui [Hidden];
-    /// Completes a CA rotation: nodes refuse the previous CA for good.
+    /// Completes a CA rotation: nodes permanently reject the previous CA.
     ca_retire(): POST "/v1/ca/retire" body(CaStepOptions) -> CaStatus,
         "ca retire" [No, No, No], Standard + Essential, errors [409, 503], ui [Hidden];
     /// Signs with the previous CA again. The new one stays staged.
@@ -46,7 +46,7 @@ operations! {
     /// Fault injection: makes an actor panic, to rehearse its restart and the alarm. Returns its `node`.
     actor_crash(kind, id): POST "/v1/actors/{kind}/{id}/crash" -> _,
         "actor crash" [No, No, No], Standard, errors [404, 409], ui [Destructive];
-    /// Lists zones, each with what its loss would cost. Reads the replica locations of all recordings and attachments.
+    /// Lists zones, each with the impact of losing it. Reads the replica locations of all recordings and attachments.
     zone_list(): GET "/v1/zones" -> [Zone],
         "zone list" [All, All, No], Standard, ui [Hidden];
     /// Lists nodes, querying each for its status.

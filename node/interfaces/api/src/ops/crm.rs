@@ -59,12 +59,12 @@ operations! {
     /// Returns a run, with the progress of its undo. The id of an upload selects its latest run.
     import_show(id): GET "/v1/import-runs/{id}" -> ImportRun,
         "import show" [All, No, No], Standard, errors [404];
-    /// Lists the rows that the undo of a run has spared so far, in import order.
+    /// Lists the rows that the undo of a run has skipped so far, in import order.
     import_spared(id): GET "/v1/import-runs/{id}/spared" query(ImportRunQuery) -> [SparedRow],
         "import spared" [All, No, No], Standard, errors [400, 404],
         ui [Title("Rows kept by undo"), Fields("kind id number reason")];
-    /// Starts to undo a run in the background; poll it until its state is `undone`. Repeating the request retries the
-    /// spared rows.
+    /// Starts undoing a run in the background; poll it until its state is `undone`. Repeating the request retries the
+    /// skipped rows.
     import_undo(id): POST "/v1/import-runs/{id}/undo" -> ImportRun,
         "import undo" [All, No, No], Standard, errors [404, 503], ui [Destructive];
     /// Looks up a phone number in an external CRM from this node. Stores nothing.
@@ -263,7 +263,7 @@ pub struct PersonQuery {
 /// Pagination.
 #[derive(Debug, Deserialize, IntoParams)]
 pub struct ImportRunQuery {
-    /// The id of the last run, or the cursor of the last spared row, on the previous page.
+    /// The id of the last run, or the cursor of the last skipped row, on the previous page.
     pub after: Option<String>,
     /// Page size, at most 1,000.
     pub limit: Option<usize>,

@@ -1,4 +1,4 @@
-//! What an operation declares, and the macro that declares it.
+//! The metadata of an operation, and the macro that declares it.
 
 use std::collections::BTreeMap;
 
@@ -52,7 +52,7 @@ impl Operation {
 pub enum Hint {
     /// The label. Defaults to the last path segment for a list, and otherwise to the name.
     Title(&'static str),
-    /// Further words that find it.
+    /// Additional search keywords.
     Aliases(&'static str),
     /// The columns of a list, or the leading fields of a form.
     Fields(&'static str),
@@ -85,20 +85,20 @@ pub enum Access {
     PerCommand,
 }
 
-/// How far a role may use an operation.
+/// The extent to which a role may use an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Grant {
-    /// Not at all.
+    /// Denied.
     No,
-    /// For everything, whatever the token is limited to.
+    /// Allowed regardless of the token's scope.
     Yes,
-    /// For everything; not with a token that is limited to queues or to a client company.
+    /// Unscoped tokens only: not those limited to queues or to a client.
     All,
-    /// For everything; with a token that is limited to queues or to a client company, for these.
+    /// Allowed within the token's queue or client scope, if it has one.
     Queues,
-    /// As [`Grant::Queues`], but not with a token that is limited to a client company.
+    /// As [`Grant::Queues`], but denied to client-scoped tokens.
     House,
-    /// Only with a token that is limited to a client company, for what belongs to it.
+    /// Client-scoped tokens only, for that client's data.
     Client,
     /// Unscoped tokens for everything, and client-scoped ones for their client.
     OrClient,
@@ -109,7 +109,7 @@ pub enum Grant {
 }
 
 impl Grant {
-    /// As the documentation shows it.
+    /// The label in the documentation.
     pub fn label(self) -> &'static str {
         match self {
             Self::No => "–",

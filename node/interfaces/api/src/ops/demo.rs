@@ -4,7 +4,7 @@ use serde::Deserialize;
 use utoipa::ToSchema;
 
 operations! {
-    /// Load synthetic history. Only the demo site accepts it.
+    /// Loads synthetic history. Only the demo site accepts it.
     demo_history(): POST "/v1/demo/history" body(DemoHistory) -> _,
         "demo history" [No, No, No], Import, errors [400, 409], ui [Hidden];
 }

@@ -29,10 +29,11 @@ operations! {
     job_status(): GET "/v1/job-queues" -> [JobQueue],
         "job status" [No, No, No], Standard,
         ui [Key("kind target"), Fields("kind target pending failed unknown paused error")];
-    /// Queues jobs at once, and probes their providers. Without `state` or `id`, it takes failed and retrying jobs.
+    /// Queues jobs immediately, and probes their providers. Without `state` or `id`, it selects failed and retrying
+    /// jobs.
     job_retry(): POST "/v1/jobs/retry" body(JobFilter) -> JobsChanged,
         "job retry" [No, No, No], Untimed, errors [400, 404, 409], ui [Fields("state kind target")];
-    /// Drops jobs without delivering them. Without `state` or `id`, it takes failed jobs.
+    /// Drops jobs without delivering them. Without `state` or `id`, it selects failed jobs.
     job_discard(): POST "/v1/jobs/discard" body(JobFilter) -> JobsChanged,
         "job discard" [No, No, No], Untimed, errors [400, 404, 409], ui [Fields("state kind target"), Destructive];
     /// Lists up to 10,000 dead letters per receiver, oldest first.

@@ -16,7 +16,7 @@ operations! {
     /// Downloads the reviewed call as stereo WAV. Agents can play their own, unless it was transferred.
     review_playback(id): GET "/v1/reviews/{id}/audio" -> ("audio/wav"),
         "review playback" [Queues, Client, Own], Standard, errors [404, 503];
-    /// Returns the reviewed call's transcript, to those who may play it.
+    /// Returns the reviewed call's transcript. Requires permission to play the recording.
     review_transcript(id): GET "/v1/reviews/{id}/transcript" -> Transcript,
         "review transcript" [Queues, Client, Own], Standard, errors [404];
     /// Opens a review or calibration, or returns the existing one for this contact, agent and scorecard.
@@ -89,7 +89,7 @@ pub struct ScoresQuery {
     pub by: ScoresBy,
 }
 
-/// What scores are grouped by.
+/// The grouping dimension of scores.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ScoresBy {

@@ -104,7 +104,7 @@ operations! {
     /// Lists audit log entries, newest first.
     audit(): GET "/v1/audit" query(AuditQuery) -> [AuditEntry],
         "audit" [No, No, No], Standard, errors [400], ui [Title("Audit log"), Fields("at by what on outcome reason error")];
-    /// List security findings in the site configuration and tokens.
+    /// Lists security findings in the site configuration and tokens.
     audit_findings(): GET "/v1/audit/findings" -> [AuditFinding],
         "audit findings" [No, No, No], Standard, ui [Title("Security findings")];
     /// Logs in with a password. Returns a bearer token, or sets a cookie if `X-Requested-With: strowger` is sent.
@@ -115,7 +115,7 @@ operations! {
         "accept invitation" Public, Login, errors [400, 404];
 }
 
-/// Guards a change against a concurrent one.
+/// An optimistic locking precondition.
 #[derive(Debug, Deserialize, IntoParams)]
 pub struct UserPrecondition {
     /// Fails with 409 unless the user still has this `version`.
@@ -142,8 +142,8 @@ pub struct AuditQuery {
 pub struct AuditFinding {
     /// The risk.
     pub what: String,
-    /// The objects that have it.
+    /// The affected objects.
     pub about: Vec<String>,
-    /// How to remove it.
+    /// Suggested fix.
     pub next: String,
 }

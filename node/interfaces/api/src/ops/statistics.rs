@@ -25,7 +25,7 @@ operations! {
     /// Exports interval statistics as a file.
     statistics_export(): GET "/v1/figures/file" query(IntervalQuery, ExportQuery) -> ("", "The exported file"),
         "figures" [Queues, Queues, No], Standard, errors [400];
-    /// Returns the floor at a past instant: who was waiting, and what each agent was doing.
+    /// Replays the contact centre's state at a past instant: waiting callers and agent states.
     floor_replay(): GET "/v1/replay" query(ReplayQuery) -> Replay,
         "replay" [Queues, Queues, No], Standard, errors [400, 404, 503], ui [Hidden];
     /// Lists scheduled reports, each with the end of its last period and the node that generated it.

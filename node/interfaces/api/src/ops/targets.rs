@@ -6,27 +6,27 @@ use utoipa::IntoParams;
 use crate::*;
 
 operations! {
-    /// List targets with their status.
+    /// Lists targets with their status.
     target_list(): GET "/v1/targets" -> [KpiTarget],
         "target list" [House, House, No], Standard,
         ui [Noun(""), Fields("name metric state value_permille goal_permille")];
-    /// Show one target.
+    /// Returns a target.
     target_show(name): GET "/v1/targets/{name}" -> KpiTarget,
         "target show" [House, House, No], Standard, errors [404];
-    /// List a target's daily results, oldest first.
+    /// Lists a target's daily results, oldest first.
     target_history(name): GET "/v1/targets/{name}/days" query(TargetHistoryQuery) -> [TargetDay],
         "target history" [House, House, No], Standard, errors [400, 404],
         ui [Title("Target history"), Fields("day state value_permille sample misses")];
-    /// List IVR canaries. Empty for a token that is limited to queues.
+    /// Lists IVR canaries. Empty for a token that is limited to queues.
     canary_list(): GET "/v1/canaries" -> [Canary],
         "canary list" [House, House, No], Standard, ui [Fields("name state baseline candidate percent reason")];
-    /// Show one canary.
+    /// Returns a canary.
     canary_show(name): GET "/v1/canaries/{name}" -> Canary,
         "canary show" [All, All, No], Standard, errors [404];
-    /// Route all new calls to a canary's baseline.
+    /// Routes all new calls to a canary's baseline.
     canary_rollback(name): POST "/v1/canaries/{name}/rollback" -> Canary,
         "canary rollback" [All, No, No], Standard, errors [404], ui [Destructive];
-    /// Start a canary again with empty samples.
+    /// Restarts a canary with empty samples.
     canary_restart(name): POST "/v1/canaries/{name}/restart" -> Canary,
         "canary restart" [All, No, No], Standard, errors [404], ui [Destructive];
 }

@@ -11,7 +11,7 @@ operations! {
     mailbox_show(name): GET "/v1/mailboxes/{name}" -> [VoicemailMessage],
         "mailbox show" [Queues, No, Own], Standard + Portal, errors [404],
         ui [Title("Voicemail messages"), Item("/v1/messages/{id}"), Fields("from left_at length_ms heard_at kept")];
-    /// Downloads a voicemail as WAV and marks it as heard.
+    /// Downloads a voicemail as WAV and marks it as played.
     mailbox_export(id): GET "/v1/messages/{id}/sound" -> ("audio/wav"),
         "mailbox export" [Queues, No, Own], Standard + Portal, errors [404, 503];
     /// Calls a phone and plays a voicemail. DTMF 4 rewinds and 6 skips ahead by ten seconds.

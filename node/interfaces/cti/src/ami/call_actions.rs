@@ -105,7 +105,8 @@ impl Manager {
     }
 }
 
-/// The name in the call data. That belongs to the whole call, so the underscores that ask for inheritance are dropped.
+/// Maps a channel variable name to its call data key. Call data is shared by all legs, so the inheritance prefixes
+/// (`_`, `__`) are dropped.
 pub(super) fn stored_name(name: &str) -> Outcome<String> {
     if name == "CHANNEL(accountcode)" {
         return Ok(ACCOUNT_CODE.to_owned());
@@ -120,7 +121,7 @@ pub(super) fn all(calls: &[Arc<Call>]) -> impl Iterator<Item = Channel<'_>> {
     calls.iter().flat_map(|call| live_channels(call))
 }
 
-/// The channel with the name or `Uniqueid` in the `Channel` header.
+/// Looks up the channel whose name or `Uniqueid` matches the `Channel` header.
 pub(super) fn named<'c>(calls: &'c [Arc<Call>], request: &Request) -> Outcome<Channel<'c>> {
     let name = request.get("Channel").ok_or("No channel specified")?;
     let found = all(calls).find(|channel| channel.name().eq_ignore_ascii_case(name) || channel.unique_id() == name);

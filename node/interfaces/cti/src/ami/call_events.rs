@@ -23,7 +23,7 @@ use super::members::member_names;
 use super::message::Message;
 use crate::view::{Call, Update};
 
-/// Live channels over all calls of an update, since a leg may move between them.
+/// Live channels across all calls in an update, since a leg may move between calls.
 type Live<'u> = BTreeMap<LegId, Channel<'u>>;
 
 struct Transition<'u> {
@@ -138,17 +138,17 @@ impl<'u> Transition<'u> {
         self.was_live.get(&channel.leg.id).copied()
     }
 
-    /// The latest state of a channel that this call had.
+    /// The latest state of a channel that belonged to this call before the update.
     fn current(&self, old: Channel<'u>) -> Channel<'u> {
         self.is_live.get(&old.leg.id).copied().or_else(|| find(self.after, old.leg.id)).unwrap_or(old)
     }
 
-    /// The channels that were live before, as they are now.
+    /// The current state of the previously live channels.
     fn continuing(&self) -> impl Iterator<Item = Channel<'u>> {
         self.before.into_iter().flat_map(live_channels).map(move |old| self.current(old))
     }
 
-    /// A rejected call begins and ends in one entry.
+    /// A rejected call begins and ends within one log entry.
     fn is_new(&self, channel: Channel<'_>) -> bool {
         let id = channel.leg.id;
         let is_brief = channel.row.started_at == self.at
@@ -270,7 +270,7 @@ impl<'u> Transition<'u> {
         }
     }
 
-    /// Reports a transfer once the transferor has handed over.
+    /// Reports a transfer once the transferor has dropped out.
     fn transfer(&self, events: &mut Events) -> Option<()> {
         let old = handed_over(self.before?);
         let transfer =
@@ -351,7 +351,7 @@ fn hang_up(channel: Channel<'_>, events: &mut Events) {
         .tech_cause(cause);
 }
 
-/// Begins an event if the channel is that of a queue's agent.
+/// Starts an agent event, or returns `None` if the channel is not a queue agent's.
 fn agent_event<'e>(name: &str, agent: Channel<'_>, events: &'e mut Events) -> Option<Message<'e>> {
     let visit = agent.call.row.visit.as_ref().filter(|_| agent.leg.agent.is_some())?;
     let (member, interface) = member_names(&agent.leg.member, &agent.leg.name, agent.endpoint());

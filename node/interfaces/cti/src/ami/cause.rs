@@ -1,4 +1,4 @@
-//! Hangup causes as Asterisk reports them. The CDR has those of RFC 3398, which differ for some SIP statuses.
+//! Hangup causes as Asterisk reports them. The CDR uses the RFC 3398 mapping, which differs for some SIP statuses.
 
 use strowger_model::call::{Cause, Disposition};
 
@@ -17,7 +17,7 @@ pub(super) fn hangup_cause(channel: Channel<'_>) -> Cause {
         let is_abandoned = row.visit.is_some() && matches!(row.ending, Some((Disposition::Abandoned, _)));
         if is_up && is_abandoned && own == Cause::NORMAL { UNDEFINED } else { from_sip(own, is_up) }
     } else {
-        // Dial() passes a caller's cancel on to the phones, and a phone's refusal back to the caller.
+        // Dial() propagates the caller's CANCEL to the phones, and a phone's rejection back to the caller.
         let other = match channel.state {
             ChannelState::Ringing => channel.dialled_by(),
             ChannelState::Down | ChannelState::Ring | ChannelState::Up => channels(channel.call)

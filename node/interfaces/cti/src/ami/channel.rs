@@ -14,7 +14,7 @@ const EXTERNAL: &str = "from-trunk";
 
 /// The variable that holds the id of the recording.
 pub(super) const RECORDING: &str = "MIXMONITOR_FILENAME";
-/// The call data that holds an Originate's `Account` and `ChannelId`.
+/// The call data keys that hold an Originate's `Account` and `ChannelId`.
 pub(super) const ACCOUNT_CODE: &str = "CDR(accountcode)";
 pub(crate) const CHANNEL_ID: &str = "CHANNEL(uniqueid)";
 
@@ -36,7 +36,7 @@ pub(super) struct Channel<'c> {
     pub(super) row: &'c LegRow,
     pub(super) state: ChannelState,
     pub(super) exten: &'c str,
-    /// Replaces the endpoint's context.
+    /// Overrides the endpoint's context.
     pub(super) dial_context: Option<&'static str>,
     /// False hides the connected line, for an event that precedes the dial.
     pub(super) is_connected: bool,
@@ -76,7 +76,8 @@ pub(super) fn find(call: &Call, leg: LegId) -> Option<Channel<'_>> {
     channels(call).filter(|channel| channel.leg.id == leg).max_by_key(|channel| channel.leg.is_live())
 }
 
-/// The channel that began a call, and gives it its `Linkedid`. While a click-to-dial rings several phones, there is none yet.
+/// The channel that started the call and provides its `Linkedid`. `None` while a click-to-dial is still ringing several
+/// phones.
 fn root(call: &Call) -> Option<Channel<'_>> {
     let originating = || channels(call).filter(|channel| channel.is_originating());
     match originating().count() {
@@ -92,7 +93,7 @@ pub(super) fn main_channel(call: &Call) -> Option<Channel<'_>> {
     Some(root(call)?).filter(|root| root.leg.is_live()).or_else(|| live_channels(call).next())
 }
 
-/// Call data and the recording.
+/// The call data plus the recording id.
 pub(super) fn variables(call: &Call) -> Variables {
     let mut variables = call.variables.clone();
     variables.remove(CHANNEL_ID);
@@ -176,7 +177,7 @@ impl<'c> Channel<'c> {
             && !call.legs.iter().any(|leg| leg.role == LegRole::Caller && leg.target.is_none())
     }
 
-    /// The cause with which we are ending it; `None` also if its party hung up first.
+    /// The cause with which we are clearing the channel; `None` if we are not, or the far end hung up first.
     pub(super) fn cleared_with(self) -> Option<Cause> {
         match self.row.want {
             DesiredLegState::End(cause) => Some(cause),
@@ -184,7 +185,7 @@ impl<'c> Channel<'c> {
         }
     }
 
-    /// True if its party ended or refused it.
+    /// True if the far end hung up or rejected the call.
     pub(super) fn has_hung_up(self) -> bool {
         !self.row.is_live() && self.cleared_with().is_none()
     }
@@ -203,7 +204,7 @@ impl<'c> Channel<'c> {
         listeners.any(|one| self.leg.extension.as_ref() == Some(&one.at))
     }
 
-    /// The channel for which this one was dialled.
+    /// The channel on whose behalf this one was dialled.
     pub(super) fn dialled_by(self) -> Option<Self> {
         if !self.leg.is_outgoing || self.is_originating() || self.is_supervisor() {
             return None;
@@ -226,7 +227,7 @@ impl<'c> Channel<'c> {
         let others = || channels(self.call).skip(1).filter(|other| other.leg.is_answered || !other.is_originating());
         let mut ringing = others().filter(|other| other.is_ringing());
         match ringing.next() {
-            // Of several parties that ring, none is the connected line yet.
+            // While different numbers are ringing, there is no connected line yet.
             Some(first) => ringing.all(|other| other.leg.number == first.leg.number).then_some(first),
             None => others().max_by_key(|other| other.leg.is_answered && !other.row.late),
         }

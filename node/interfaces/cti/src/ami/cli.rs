@@ -1,4 +1,4 @@
-//! Command: the read-only CLI commands whose output clients parse.
+//! The `Command` action: read-only CLI commands whose output clients parse.
 
 use strowger_api::ops;
 
@@ -152,7 +152,7 @@ impl Manager {
 }
 
 fn member_line(member: &Member<'_>, now_s: u64) -> String {
-    // A call in progress, or a pause that waits for its end, has no time yet.
+    // A call in progress, or a pause deferred until the call ends, has no timestamp yet.
     let ago = |at: u64| {
         let seconds = if at == 0 { 0 } else { now_s.saturating_sub(at) };
         format!("was {seconds} secs ago")

@@ -17,7 +17,7 @@ use crate::connection::Connection;
 use crate::limits;
 use crate::view::Batch;
 
-/// A batch as text, filled by the first session that needs it.
+/// The rendered text of a batch, filled lazily by the first session that needs it.
 #[derive(Default)]
 pub(crate) struct Rendered {
     plain: OnceLock<Arc<Events>>,
@@ -28,7 +28,7 @@ pub(crate) struct Rendered {
 pub(super) struct Delivery {
     dialplan: Dialplan,
     second_start: Instant,
-    /// Setup gaps in that second.
+    /// Setup gaps taken in the current one-second window.
     gaps: usize,
 }
 

@@ -1,9 +1,9 @@
-//! The dialplan that a session's events appear to come from. Connectors for FreePBX tell an extension dial from a trunk
-//! dial by the caller's `Context`.
+//! The dialplan that a session's events appear to come from. FreePBX connectors distinguish an extension dial from a
+//! trunk dial by the caller's `Context`.
 
 use super::channel::Channel;
 
-/// The end of a `Username` that selects FreePBX's contexts.
+/// The `Username` suffix that selects FreePBX contexts.
 pub(super) const FREEPBX_SUFFIX: &str = "+freepbx";
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]

@@ -12,21 +12,21 @@ use crate::view::Update;
 #[derive(Default)]
 pub(crate) struct Events {
     text: String,
-    /// With their offsets in the text.
+    /// Each entry with its byte offset in `text`.
     entries: Vec<(Entry, usize)>,
     pub(super) dialplan: Dialplan,
-    /// The calls that have begun since the last setup gap.
+    /// Calls started since the last setup gap.
     new_calls: Vec<CallId>,
-    /// The current update's Originate results that have no place yet.
+    /// The current update's Originate results that are not yet positioned in the stream.
     results: Vec<(usize, CallId)>,
 }
 
 #[derive(Clone, Copy)]
 pub(super) enum Entry {
     Event(Class),
-    /// The place for a [`crate::limits::SETUP_GAP`].
+    /// Insertion point for a [`crate::limits::SETUP_GAP`].
     SetupGap,
-    /// The place for a call's Originate results, in the update with this index.
+    /// Insertion point for a call's Originate results, with the index of their update.
     Originated(usize, CallId),
 }
 
@@ -112,7 +112,7 @@ impl Events {
         &self.entries
     }
 
-    /// Appends those that pass the filters.
+    /// Appends the events that pass the filters to `output`.
     pub(super) fn select(&self, filters: &Filters, output: &mut String) {
         output.push_str(&self.filtered(filters).text);
     }

@@ -92,7 +92,7 @@ impl Manager {
         response.end_list("ContactStatusDetailComplete")
     }
 
-    /// The registrations of all extensions or of one. Only unscoped tokens see them.
+    /// The registrations of all extensions, or of `only`. Requires an unscoped token.
     fn contacts(&self, only: Option<&str>) -> Outcome<BTreeMap<Extension, Vec<Binding>>> {
         if !self.session.principal()?.scope.is_unrestricted() {
             return Err("Permission denied".into());
@@ -121,7 +121,7 @@ impl Manager {
         active.into_iter().map(|(number, names)| (number, names.join(","))).collect()
     }
 
-    /// The extensions in scope, or only one of them.
+    /// The presence of all extensions in scope, or of `only`.
     fn presences(&self, only: Option<&str>) -> Outcome<Vec<(Extension, Presence)>> {
         let scope = self.session.authorize(ops::call_list::OPERATION)?.scope;
         let state = self.cti.context.state.read();

@@ -8,7 +8,7 @@ use super::message::boolean;
 
 /// Filters per session. Each one scans every event.
 const FILTERS_MAX: usize = 32;
-/// Memory for a compiled pattern, and again for its cache.
+/// Size limit for a compiled pattern, and separately for its DFA cache.
 const PATTERN_BYTES: usize = 128 * 1_024;
 
 /// The classes that we send, by their bit in Asterisk's numeric mask.
@@ -54,10 +54,10 @@ pub struct Filters {
 pub(super) type Selection = (u32, Arc<str>);
 
 impl Filters {
-    /// Adds a pattern for the whole text of an event; a leading `!` excludes.
+    /// Adds a pattern that is matched against the full event text; a leading `!` excludes.
     ///
     /// # Errors
-    /// It is invalid, too complex, or one too many.
+    /// Fails if the pattern is invalid or too complex, or the filter limit is reached.
     pub fn add(&mut self, filter: &str) -> Result<(), String> {
         if self.include.len() + self.exclude.len() >= FILTERS_MAX {
             return Err(format!("Too many filters: the maximum is {FILTERS_MAX}"));

@@ -17,13 +17,13 @@ use super::{Manager, action, log_off, next_request};
 use crate::Cti;
 use crate::connection::Connection;
 
-/// Answers requests up to the Login. A failed one closes the connection, so a challenge is used once.
+/// Handles requests until the Login. A failed Login closes the connection, so a challenge is single-use.
 pub(super) async fn log_in(
     cti: Arc<Cti>,
     connection: &mut Connection,
     input: &mut BytesMut,
 ) -> io::Result<Option<Manager>> {
-    // Decimal like Asterisk's, but too long to recur.
+    // Decimal like Asterisk's, but long enough not to repeat.
     let challenge = (rand::random::<u64>() >> 1).to_string();
     while let Some(request) = next_request(connection, input).await? {
         let mut response = Response::for_request(&request);

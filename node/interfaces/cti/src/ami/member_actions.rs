@@ -89,7 +89,8 @@ impl Manager {
         Ok(())
     }
 
-    /// A queue in scope, or of the token's own agent. As in Asterisk, case is ignored, but an exact match wins.
+    /// Finds a queue that is in scope or served by the token's agent. Case-insensitive as in Asterisk, but an exact
+    /// match wins.
     fn find_queue(&self, name: &str) -> Outcome<Option<QueueName>> {
         let (tenant, site) = tenant_and_site(&self.cti.context)?;
         let bearer = self.session.principal()?;
@@ -105,7 +106,8 @@ impl Manager {
         Ok(found.max_by_key(|queue| queue.as_str() == name).cloned())
     }
 
-    /// A member of `Queue` with that queue's name, or of any queue if the header is missing.
+    /// Finds a member of the queue in the `Queue` header, and returns it with the queue name. Without the header, any
+    /// queue matches.
     fn find_member(&self, interface: &str, request: &Request) -> Outcome<Option<(Arc<Agent>, Option<String>)>> {
         let Some(agent) = self.find_agent(interface, request)? else {
             return Ok(None);
@@ -118,7 +120,7 @@ impl Manager {
         Ok(queue.map(|queue| (agent, Some(queue.to_string()))))
     }
 
-    /// Of several agents who share a phone, it is the one signed in, or else the `MemberName`.
+    /// If several agents share a phone, prefers the one signed in, then the one matching `MemberName`.
     fn find_agent(&self, interface: &str, request: &Request) -> Outcome<Option<Arc<Agent>>> {
         let mut agents = self.session.agents();
         let is_labelled = |agent: &Agent| {

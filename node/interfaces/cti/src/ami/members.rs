@@ -13,7 +13,7 @@ use super::filter::Class;
 use super::message::Message;
 use crate::view::{Agent, Change};
 
-/// An agent in one queue. Times are Unix seconds, or 0.
+/// An agent's membership of one queue. Times are Unix seconds; 0 means unset.
 pub(super) struct Member<'a> {
     pub(super) agent: &'a Agent,
     queue: &'a QueueName,
@@ -58,7 +58,7 @@ impl<'a> Member<'a> {
         })
     }
 
-    /// Lists and events have different headers for the name and the interface.
+    /// List items and events use different header names for the member name and interface.
     pub(super) fn put(&self, message: &mut Message<'_>, [name, interface]: [&str; 2]) {
         message
             .put("Queue", self.queue)
@@ -84,7 +84,7 @@ impl<'a> Member<'a> {
         self.put(&mut event, ["MemberName", "Interface"]);
     }
 
-    /// The same member in another state of the agent. Clients identify it by its interface.
+    /// This member in another snapshot of the agent. Clients identify a member by its interface.
     fn counterpart(&self, agent: Option<&'a Agent>) -> Option<Self> {
         Self::new(agent?, self.queue).filter(|other| other.interface == self.interface)
     }

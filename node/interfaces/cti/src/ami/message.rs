@@ -1,4 +1,4 @@
-//! The AMI wire format: `Name: value` lines, ended by an empty line.
+//! The AMI wire format: `Name: value` lines, terminated by an empty line.
 
 use std::fmt::{Display, Write as _};
 use std::io;
@@ -11,10 +11,11 @@ pub const REQUEST_BYTES: usize = 16 * 1_024;
 #[derive(Debug, PartialEq, Eq)]
 pub struct Request(Vec<(String, String)>);
 
-/// Takes the next complete request from the buffer. Like Asterisk, it accepts bare line feeds and skips lines without a colon.
+/// Takes the next complete request from the buffer. Like Asterisk, it accepts bare line feeds and skips lines without a
+/// colon.
 ///
 /// # Errors
-/// The request is too long, or not UTF-8.
+/// Fails if the request is too long or not UTF-8.
 pub fn decode(buffer: &mut BytesMut) -> io::Result<Option<Request>> {
     let blank = buffer.iter().take_while(|byte| matches!(byte, b'\r' | b'\n')).count();
     buffer.advance(blank);
@@ -50,13 +51,13 @@ impl Request {
             .map(|(_, value)| value.as_str())
     }
 
-    /// The first of them.
+    /// The first non-empty value of a header.
     pub fn get(&self, name: &'static str) -> Option<&str> {
         self.all(name).next()
     }
 }
 
-/// Asterisk's spellings of a boolean.
+/// Parses a boolean in any spelling that Asterisk accepts.
 pub fn boolean(value: &str) -> Option<bool> {
     match value.to_ascii_lowercase().as_str() {
         "yes" | "true" | "y" | "t" | "1" | "on" => Some(true),
@@ -65,18 +66,18 @@ pub fn boolean(value: &str) -> Option<bool> {
     }
 }
 
-/// Appends a message to a buffer, and ends it when dropped.
+/// Appends a message to a buffer, and terminates it on drop.
 pub struct Message<'b>(&'b mut String);
 
 impl<'b> Message<'b> {
-    /// Begins with `Response` or `Event`.
+    /// Starts a message; `kind` is `Response` or `Event`.
     pub fn new(buffer: &'b mut String, kind: &str, name: &str) -> Self {
         let mut message = Self(buffer);
         message.put(kind, name);
         message
     }
 
-    /// Adds a header. Whatever a client might take for a line break becomes a space.
+    /// Adds a header. Control characters and Unicode line separators become spaces, to prevent header injection.
     pub fn put(&mut self, name: &str, value: impl Display) -> &mut Self {
         self.0.push_str(name);
         self.0.push_str(": ");

@@ -1,5 +1,5 @@
-//! The Asterisk Manager Interface, as of Asterisk 22. Clients interpret the wording of `Message`, so it is Asterisk's
-//! wherever Asterisk has the same case.
+//! The Asterisk Manager Interface (AMI), as of Asterisk 22. Clients parse the `Message` text, so it matches Asterisk's
+//! wherever Asterisk has an equivalent case.
 
 mod call_actions;
 mod call_events;
@@ -41,7 +41,7 @@ use crate::connection::Connection;
 use crate::session::Session;
 
 const VERSION: &str = "11.0.0";
-/// Every item of a list repeats the id.
+/// Capped because every list item repeats the id.
 const ACTION_ID_BYTES: usize = 256;
 
 /// For `ListCommands`.
@@ -84,13 +84,13 @@ const ACTIONS: &[(&str, &str)] = &[
     ("UserEvent", "Send an event to all clients"),
 ];
 
-/// A client that has logged in.
+/// An authenticated AMI session.
 struct Manager {
     cti: Arc<Cti>,
     session: Session,
     filters: Filters,
     delivery: Delivery,
-    /// Bounded by the number of calls that extensions may have.
+    /// Pending Originates, bounded by the per-extension call limit.
     originates: Vec<Originate>,
 }
 

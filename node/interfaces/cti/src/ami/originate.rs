@@ -29,7 +29,7 @@ const QUEUED: &str = "Originate successfully queued";
 /// An Originate whose `Channel` is ringing.
 pub(super) struct Originate {
     call: String,
-    /// Below feature level 3, the session enforces `Timeout`. `None` once it has passed.
+    /// Below feature level 3, the session enforces `Timeout` itself. `None` once expired.
     pub(super) deadline: Option<Instant>,
     pub(super) is_async: bool,
     is_spy: bool,
@@ -101,7 +101,7 @@ impl Manager {
             timeout_ms,
         };
         let outcome = match self.session.command(dial(hints.auto_answer)).await {
-            // Without the grant, the phone rings normally.
+            // Without the auto-answer permission, fall back to ringing the phone normally.
             Err(refused) if hints.auto_answer && refused.0.code == code::FORBIDDEN => {
                 self.session.command(dial(false)).await
             }
@@ -110,7 +110,7 @@ impl Manager {
         Ok(outcome?.call.ok_or("Originate failed")?.into())
     }
 
-    /// Hangs up those whose `Timeout` has passed.
+    /// Hangs up the Originates whose `Timeout` has expired.
     pub(super) async fn expire_originates(&mut self) {
         let now = Instant::now();
         for originate in &mut self.originates {
@@ -124,7 +124,7 @@ impl Manager {
         }
     }
 
-    /// Reports the results of this session's Originates in a call.
+    /// Reports the results of this session's pending Originates for `call`.
     pub(super) fn finish_originate(&mut self, call: &Call, output: &mut String) {
         for mut originate in std::mem::take(&mut self.originates) {
             let reason = match originate.call == call.id.to_string() {
@@ -187,7 +187,7 @@ impl Originate {
         })
     }
 
-    /// Also notes the channel that answered.
+    /// Also records the name and id of the channel that answered.
     fn take_dial_result(&mut self, call: &Call) -> Reason {
         let Some(first) = channels(call).next() else {
             return Reason::Failed;
@@ -197,7 +197,7 @@ impl Originate {
             (self.channel, self.channel_id) = (first.name(), first.unique_id());
             return Reason::Answered;
         }
-        // After a trunk failover, the last attempt has the result.
+        // After a trunk failover, the last attempt determines the result.
         let last = channels(call).last().filter(|_| call.row.is_customer_first());
         match dial_status(last.unwrap_or(first)) {
             "BUSY" => Reason::Busy,

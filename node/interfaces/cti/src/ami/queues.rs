@@ -130,7 +130,7 @@ impl Manager {
         Ok(queues.collect())
     }
 
-    /// The callers who wait in a queue, by position.
+    /// The callers waiting in a queue, sorted by position.
     pub(super) fn callers<'c>(&self, calls: &'c [Arc<Call>], queue: &QueueName) -> Vec<Caller<'c>> {
         let now = self.cti.context.now();
         let state = self.cti.context.state.read();
@@ -168,7 +168,7 @@ impl Queue {
         (self.totals.talk_ms + self.totals.hold_ms) / self.totals.answered.max(1) / 1_000
     }
 
-    /// Asterisk's percentages: of the answered calls, and of the answered and abandoned ones.
+    /// Asterisk's two service level percentages: over answered calls, and over answered plus abandoned calls.
     pub(super) fn service_levels(&self) -> [String; 2] {
         let totals = &self.totals;
         [
@@ -182,7 +182,8 @@ impl Queue {
     }
 }
 
-/// The totals since the last reset, unless the reader sees less because the queue has changed owners since.
+/// The totals since the last reset, or the totals visible to the token if those are lower because the queue has since
+/// changed owner.
 fn totals(visible: &api::CallStats, row: Option<&StatsRow>) -> QueueTotals {
     row.and_then(|row| Some(QueueTotals::between(row.at_reset.as_ref()?, &row.tally)))
         .filter(|recent| recent.answered <= visible.answered && recent.abandoned <= visible.abandoned)

@@ -1,4 +1,4 @@
-//! The response to an action, including the events of a list. All of them repeat its `ActionID`.
+//! The response to an action, including any list events. Each message echoes the `ActionID`.
 
 use std::fmt::Display;
 

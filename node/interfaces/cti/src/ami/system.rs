@@ -8,7 +8,7 @@ use super::message::Request;
 use super::response::{Outcome, Response};
 use super::{Manager, VERSION};
 
-/// Clients select their dialect by it.
+/// Clients choose their protocol variant by this version.
 pub(super) const ASTERISK_VERSION: &str = "22.0.0";
 
 impl Manager {
@@ -68,7 +68,7 @@ impl Manager {
         [uptime, reloads.fold(uptime, u64::min)]
     }
 
-    /// The calls that have ever entered the queues in scope.
+    /// The total number of calls offered to the queues in scope.
     pub(super) fn processed_calls(&self) -> Outcome<u64> {
         let scope = self.session.authorize(ops::call_list::OPERATION)?.scope;
         let now = self.cti.context.now();

@@ -77,14 +77,14 @@ impl Services {
             .with_all(pending.map(|state| Element::leaf("pendingAgentState", state))))
     }
 
-    /// The agent who is signed in at an extension, or else one who is assigned to it.
+    /// The agent signed in at an extension, or else one assigned to it.
     pub fn agent_at(&self, extension: &str) -> Option<Arc<Agent>> {
         let agents = self.session.agents().into_iter();
         agents.filter(|agent| device(agent) == extension).min_by_key(|agent| state(agent).is_none())
     }
 }
 
-/// The events of one change. An agent who moves to another phone logs off and on.
+/// The events for one agent change. Moving to another phone is reported as a logoff and a logon.
 pub(super) fn events(change: &Change<Agent>) -> Vec<Event> {
     let after = &*change.after;
     let mut before = change.before.as_deref().filter(|before| state(before).is_some());
@@ -113,7 +113,7 @@ fn event(kind: Kind, agent: &Agent) -> Event {
     }
 }
 
-/// The event of an agent's state, whose filter name is also the state's name. `None` while signed out.
+/// The event kind for an agent's state; its filter name doubles as the state name. `None` while signed out.
 fn state(agent: &Agent) -> Option<Kind> {
     match agent.state {
         AgentState::SignedOut => None,

@@ -1,4 +1,4 @@
-//! Application sessions (ECMA-354): login, the session timer and the end of a session.
+//! Application sessions (ECMA-354): login, session timer and termination.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,7 +27,7 @@ pub(super) struct Application {
 }
 
 impl Application {
-    /// Answers `StartApplicationSession`. The error is the negative response.
+    /// Handles `StartApplicationSession`. The error is the negative response.
     pub fn start(
         cti: &Arc<Cti>,
         connection: &mut Connection,
@@ -65,7 +65,7 @@ impl Application {
         Ok((response, application, session))
     }
 
-    /// Answers a request about the session; `None` for any other request.
+    /// Handles a session management request; `None` for any other request.
     pub fn respond(&mut self, request: &Element) -> Option<Element> {
         Some(match &*request.name {
             START => negative(START, "maxNumberSessions", "this connection already has a session"),
@@ -81,7 +81,7 @@ impl Application {
         })
     }
 
-    /// The notice that the server has ended the session.
+    /// The notification that the server has terminated the session.
     pub fn terminated(&self, reason: Element) -> Element {
         Element::new("ApplicationSessionTerminated")
             .in_namespace(ECMA_354)

@@ -1,4 +1,4 @@
-//! The call control services. Each is one command of the REST API.
+//! The call control services. Each maps to one REST API command.
 
 use strowger_api::{Action, LegAction};
 use strowger_dialplan::directory::Directory;

@@ -1,4 +1,4 @@
-//! Call control events: the steps that lead from the connections before a log entry to those after it.
+//! Call control events, derived by diffing a call's connections before and after a log entry.
 
 use std::collections::BTreeMap;
 
@@ -54,7 +54,7 @@ pub(super) struct Event {
     pub call: Option<String>,
     /// The parameters before `localConnectionInfo`.
     pub head: Vec<Element>,
-    /// The parameters after it.
+    /// The parameters after `localConnectionInfo`.
     pub tail: Vec<Element>,
     /// The devices whose monitors report it, each with its local connection state.
     pub observers: Observers,
@@ -67,7 +67,7 @@ impl Event {
     }
 }
 
-/// The events of one log entry, if it changes a monitored call.
+/// The events for one log entry; empty unless it changes a monitored call.
 pub(super) fn from_call_changes(changes: &[Change<view::Call>], is_monitored: impl Fn(&Call) -> bool) -> Vec<Event> {
     let before = changes.iter().filter_map(|change| change.before.as_ref()).flat_map(Call::project);
     let mut before: BTreeMap<String, Call> = before.map(|call| (call.id.clone(), call)).collect();
@@ -95,7 +95,7 @@ pub(super) fn from_call_changes(changes: &[Change<view::Call>], is_monitored: im
         let connections = old.as_ref().map(|old| old.connections.clone()).unwrap_or_default();
         events.advance(Call { connections, ..target.clone() }, target, old.as_ref());
     }
-    // What is left of `before` are the consults that have ended.
+    // Anything left in `before` is a consultation call that has ended.
     for call in before.values().chain(after.iter().filter(|call| call.source.is_over)) {
         events.clear(call);
     }
@@ -116,7 +116,7 @@ impl Events {
         self.0.push(Event { call: Some(call.id.clone()), kind, head, tail, observers });
     }
 
-    /// Reports a transfer, if a party has made one, and absorbs its consult call.
+    /// Reports a transfer, if there was one, and absorbs its consultation call.
     fn transfer(
         &mut self,
         call: &mut Call,
@@ -195,7 +195,7 @@ impl Events {
         {
             self.fail(&mut call, cause);
         }
-        // A queue's monitor learns who answered before the call leaves it.
+        // Report the answer before the call leaves the queue, so that the queue's monitor sees who answered.
         for new in &target.connections {
             let (kind, cause) = match (call.connection_at(&new.device).map(|old| old.state), new.state) {
                 (Some(State::Initiated), State::Connected) => (ORIGINATED, "makeCall"),
@@ -237,7 +237,8 @@ impl Events {
         }
     }
 
-    /// Reports a single-step conference. The row does not say who asked for it: the last connected extension is named.
+    /// Reports a single-step conference. The row does not record the requester, so the last connected extension is
+    /// reported.
     fn add_party(&mut self, call: &mut Call, added: &Connection) {
         let by = call.connections.iter().rfind(|one| one.state == State::Connected && one.device == one.number);
         if let Some(by) = by.cloned() {
@@ -246,7 +247,7 @@ impl Events {
         }
     }
 
-    /// Reports the connections that the target lacks, beginning with the party that hung up.
+    /// Reports the connections missing from `target`, starting with the party that hung up.
     fn release(&mut self, call: &mut Call, target: &Call) {
         let mut gone = call.connections.clone();
         gone.retain(|one| target.connection_at(&one.device).is_none());
@@ -279,7 +280,7 @@ impl Events {
             ];
             head.extend(route(call, None));
             let mut observers = set_state(call, connection, State::Null);
-            // Clients take Diverted as the end of their own connection.
+            // Clients interpret Diverted as the end of their own connection.
             observers.retain(|(device, _)| *device == connection.device);
             let tail = vec![Element::leaf("cause", cause)];
             self.push(call, DIVERTED, head, tail, observers);
@@ -340,7 +341,7 @@ fn route(call: &Call, queue: Option<&str>) -> [Element; 3] {
     [calling, called, redirection.inside(&["lastRedirectionDevice"])]
 }
 
-/// True while the caller hears why the call failed. Failed is reported when that begins.
+/// True while a failure announcement plays to the caller. Failed is reported when it starts.
 fn is_announcing_failure(call: &Call) -> bool {
     call.source.row.ending.is_some() && !call.source.row.is_over()
 }

@@ -5,9 +5,9 @@ use strowger_service::error::ApiError;
 
 use super::xml::Element;
 
-/// Explanations quote the request, and must fit into a frame.
+/// Caps the detail text, which quotes the request and must fit in a frame.
 const DETAIL_CHARS: usize = 400;
-/// The schema spells it so.
+/// The misspelling is the schema's.
 const RESOURCE: &str = "systemResourceAvailibility";
 
 pub(super) type Response = Result<Element, Failure>;
@@ -20,12 +20,12 @@ pub(super) struct Failure {
 }
 
 impl Failure {
-    /// The request is wrong.
+    /// The request is invalid.
     pub fn operation(value: &'static str, detail: impl Into<String>) -> Self {
         Self { category: "operation", value, detail: detail.into() }
     }
 
-    /// The request does not fit the state of its object.
+    /// The request is incompatible with the object's state.
     pub fn state(value: &'static str, detail: impl Into<String>) -> Self {
         Self { category: "stateIncompatibility", ..Self::operation(value, detail) }
     }
@@ -39,7 +39,7 @@ impl Failure {
         Self::operation("invalidParameterValue", format!("{name} is missing or empty"))
     }
 
-    /// The message. The schema has no field for the explanation, so that is a comment.
+    /// Builds the `CSTAErrorCode` message. The schema has no field for the detail, so it is sent as an XML comment.
     pub fn element(self) -> Element {
         let detail: String = self.detail.chars().take(DETAIL_CHARS).collect();
         Element::new("CSTAErrorCode").with_text(self.category, self.value).with(Element::comment(&detail))
@@ -66,7 +66,7 @@ pub(super) fn required<'r>(request: &'r Element, name: &str) -> Result<&'r str, 
     request.value(name).ok_or_else(|| Failure::missing(name))
 }
 
-/// Rejects optional parameters that would otherwise be dropped, each with its error value.
+/// Rejects optional parameters that would otherwise be silently ignored, each with its own error value.
 pub(super) fn reject_unsupported(request: &Element, parameters: &[(&str, &'static str)]) -> Result<(), Failure> {
     let is_set = |found: &Element| !found.children.is_empty() || !found.text.trim().is_empty();
     match parameters.iter().find(|(name, _)| request.find(name).is_some_and(is_set)) {

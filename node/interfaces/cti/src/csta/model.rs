@@ -1,7 +1,7 @@
 //! The CSTA call model: calls, and connections between a call and a device.
 //!
-//! It is a pure function of the shared view, so every node reports the same IDs. A consult, which the switch keeps inside
-//! its call, is a call of its own here. The phones of one extension share a connection.
+//! It is a pure function of the shared view, so every node reports the same IDs. The switch tracks a consultation
+//! within its parent call; here it is a separate call. All phones of an extension share one connection.
 
 use std::sync::Arc;
 
@@ -30,10 +30,10 @@ named_enum! {
     }
 }
 
-/// A device's part in a call.
+/// A device's participation in a call.
 #[derive(Clone)]
 pub(super) struct Connection {
-    /// An extension or queue. An external party has its leg ID, since its caller ID could name an extension.
+    /// An extension or queue. An external party uses its leg ID, since its caller ID could collide with an extension.
     pub device: String,
     /// The number to display; empty if unknown.
     pub number: String,
@@ -54,7 +54,7 @@ pub(super) struct Call {
 }
 
 impl Call {
-    /// The call itself, then its consult if there is one.
+    /// Returns the main call, followed by its consultation call if there is one.
     pub fn project(source: &Arc<view::Call>) -> Vec<Self> {
         let row = &source.row;
         let first = source.legs.first();
@@ -150,7 +150,8 @@ pub(super) fn consult_id(row: &CallRow) -> String {
     format!("{}-{}", row.id, row.transfers.len())
 }
 
-/// True once a party has transferred the call. The switch keeps its leg until the target answers; CSTA drops it at once.
+/// True once a party has transferred the call. The switch keeps the transferor's leg until the target answers; CSTA
+/// drops it immediately.
 pub(super) fn has_transferred(row: &CallRow, leg: LegId) -> bool {
     let last = row.transfers.iter().rfind(|transfer| transfer.leg == leg);
     last.is_some_and(|transfer| match transfer.progress {
@@ -163,7 +164,8 @@ pub(super) fn has_transferred(row: &CallRow, leg: LegId) -> bool {
 fn is_party(row: &CallRow, leg: &Leg) -> bool {
     let is_ending =
         row.legs.iter().filter(|one| one.id == leg.id).all(|one| matches!(one.want, DesiredLegState::End(_)));
-    // The end of a leg in a consult decides what becomes of both calls, so it is reported with that result.
+    // When a leg ends during a consultation, it determines the outcome of both calls, so it is reported together with
+    // that outcome.
     let is_held = row.consulting_leg().is_some() && row.caller().is_some_and(|held| held.id == leg.id);
     let decides = is_held || row.consult_peer(leg.id).is_some();
     leg.is_live() && (decides || !is_ending) && !has_transferred(row, leg.id)
@@ -183,7 +185,7 @@ pub(super) fn subject(name: &'static str, number: &str) -> Element {
     Element::new(name).with(number_or_unknown("deviceIdentifier", number))
 }
 
-/// A number under this name, or `notKnown`.
+/// An element `name` holding the number, or `notKnown` if the number is empty.
 pub(super) fn number_or_unknown(name: &'static str, number: &str) -> Element {
     Element::leaf(if number.is_empty() { "notKnown" } else { name }, number)
 }

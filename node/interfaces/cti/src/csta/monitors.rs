@@ -14,9 +14,9 @@ const ID: &str = "monitorCrossRefID";
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum MonitorObject {
-    /// A device, and calls while they are at it.
+    /// Device-type monitor: a device, and calls while they are at that device.
     Device(String),
-    /// Every call from its arrival at a device until it is cleared.
+    /// Call-type monitor on a device: every call from its arrival there until it is cleared.
     CallsVia(String),
     Call(String),
 }
@@ -124,7 +124,7 @@ impl Monitors {
         }
     }
 
-    /// An event for each of an object's monitors whose filter passes it.
+    /// Builds one event report for each monitor of `object` whose filter passes the event.
     fn address(&self, event: &Event, object: &MonitorObject, state: Option<State>) -> Vec<Element> {
         let monitors = self.by_object.get(object).into_iter().flatten();
         monitors

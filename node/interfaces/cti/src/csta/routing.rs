@@ -1,7 +1,7 @@
 //! The routing services: an application selects the destination of calls that enter a queue.
 //!
 //! A dialog lasts while its call waits in that queue. Only the queue's `route_wait_s` is replicated, so a lost session
-//! delays no caller beyond it.
+//! never delays a caller for longer than that.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ use crate::view::{self, Update};
 pub(super) const REPLIES: [&str; 3] = ["RouteSelect", "RouteEnd", "RouteReject"];
 const REGISTRATION: &str = "routeRegisterReqID";
 
-/// One stay in a queue: its device ID and the time of entry.
+/// Identifies a queue entry: the queue's device ID and the time of entry.
 type Visit = (String, TimeMs);
 
 #[derive(Clone)]
@@ -53,7 +53,7 @@ impl Routing {
         Ok(Element::new("RouteRegisterCancelResponse"))
     }
 
-    /// `RouteEnd` and `RouteRequest` for the calls that leave or enter a registered queue with one log entry.
+    /// The `RouteEnd` and `RouteRequest` messages for calls that leave or enter a registered queue in one log entry.
     pub fn requests(&mut self, update: &Update) -> Vec<Element> {
         let mut requests = Vec::new();
         if self.registrations.is_empty() {
@@ -110,7 +110,7 @@ impl Services {
         Ok(Element::new("RouteRegisterResponse").with_text(REGISTRATION, id))
     }
 
-    /// Executes one of [`REPLIES`], and returns our further messages. After a failure, the dialog stays open.
+    /// Executes one of [`REPLIES`] and returns the follow-up messages to send. On failure the dialog stays open.
     pub async fn route(&mut self, reply: &Element) -> Result<Vec<Element>, Failure> {
         reject_unsupported(reply, &[("correlatorData", "correlatorDataNotSupported")])?;
         let (id, dialog) = self.dialog(required(reply, "crossRefIdentifier")?)?;
@@ -120,7 +120,7 @@ impl Services {
         if reply.name == "RouteSelect" {
             let to = required(reply, "routeSelected")?;
             let device = self.device_or_queue_number(reply, "routeSelected").ok();
-            // Entering the same queue again would cost the caller's position, and start another dialog.
+            // Re-entering the same queue would reset the caller's position and open another dialog.
             target = (device.as_ref() != Some(&dialog.visit.0)).then(|| to.to_owned());
             if reply.flag("routeUsedReq") {
                 messages.push(dialog.message("RouteUsed").with(subject("routeUsed", to)));
@@ -140,7 +140,7 @@ impl Services {
         Ok(messages)
     }
 
-    /// An open dialog. The view is checked too, since it may be ahead of the events.
+    /// Looks up an open dialog. Also checks the view, which may be ahead of the events.
     fn dialog(&self, id: &str) -> Result<(CallId, Dialog), Failure> {
         let open = self.session.calls().into_iter().find_map(|call| {
             let dialog = self.routing.dialogs.get(&call.id)?;

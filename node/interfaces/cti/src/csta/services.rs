@@ -1,4 +1,4 @@
-//! Dispatches service requests, resolves their devices and connections, and answers the queries among them.
+//! Dispatches service requests, resolves their devices and connections, and implements the query services.
 
 use std::sync::Arc;
 
@@ -87,7 +87,7 @@ impl Services {
             "SnapshotCall" => response.with_all(self.snapshot_call(request)?),
             "GetAgentState" => self.agent_state(request)?,
             "SetAgentState" => self.set_agent_state(request).await?,
-            // DMCC clients ask for a device ID before they use a number. Ours is the number itself.
+            // DMCC clients request a device ID before using a number. Our device ID is the number itself.
             "GetDeviceId" | "GetThirdPartyDeviceId" => {
                 response.in_namespace(AVAYA).with_text("device", required(request, "extension")?)
             }
@@ -155,7 +155,7 @@ impl Services {
         Ok(parameters)
     }
 
-    /// The extension or queue that a parameter names. One outside the token's scope does not exist.
+    /// The extension or queue named by a parameter. Devices outside the token's scope are reported as nonexistent.
     pub fn device<'r>(&self, request: &'r Element, name: &str) -> Result<&'r str, Failure> {
         let device = required(request, name)?;
         let is_visible = match device.strip_prefix(QUEUE) {
@@ -173,7 +173,7 @@ impl Services {
         is_visible.then_some(device).ok_or_else(unknown)
     }
 
-    /// Like [`Self::device`], but a number that leads to a queue names that queue.
+    /// Like [`Self::device`], but a number that routes to a queue resolves to that queue.
     pub fn device_or_queue_number(&self, request: &Element, name: &str) -> Result<String, Failure> {
         let site = self.context.site()?;
         let number = site.numbers.get(required(request, name)?);

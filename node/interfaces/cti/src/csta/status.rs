@@ -42,7 +42,7 @@ impl StatusRegistration {
         self.last.is_some()
     }
 
-    /// The report of a change since the last check.
+    /// A `SystemStatus` request, if the status has changed since the last check.
     pub fn change(&mut self, context: &NodeContext) -> Option<Element> {
         let status = current(context);
         let last = std::mem::replace(self.last.as_mut()?, status);

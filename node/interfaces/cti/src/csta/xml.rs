@@ -19,7 +19,7 @@ pub struct Element {
     /// The unescaped character data.
     pub text: String,
     pub children: Vec<Element>,
-    /// The default namespace to declare when it is written.
+    /// The default namespace to declare on serialisation.
     pub namespace: Option<&'static str>,
 }
 
@@ -33,7 +33,7 @@ impl Element {
         Self { text: text.to_string(), ..Self::new(name) }
     }
 
-    /// A comment, for the developer who reads a trace.
+    /// An XML comment, for developers reading a trace.
     pub fn comment(text: &str) -> Self {
         Self::leaf(COMMENT, text.replace("--", "- - "))
     }
@@ -51,7 +51,7 @@ impl Element {
         self
     }
 
-    /// Wraps it in parents, given outermost first.
+    /// Wraps the element in `parents`, outermost first.
     pub fn inside(self, parents: &[&'static str]) -> Self {
         parents.iter().rfold(self, |child, name| Self::new(*name).with(child))
     }
@@ -61,17 +61,17 @@ impl Element {
         self
     }
 
-    /// The first descendant of this name.
+    /// The first descendant with this name.
     pub fn find(&self, name: &str) -> Option<&Self> {
         self.children.iter().find_map(|child| if child.name == name { Some(child) } else { child.find(name) })
     }
 
-    /// The trimmed text of that descendant, unless it is empty.
+    /// The trimmed text of the named descendant, unless it is empty.
     pub fn value(&self, name: &str) -> Option<&str> {
         Some(self.find(name)?.text.trim()).filter(|text| !text.is_empty())
     }
 
-    /// Whether that descendant is the boolean true.
+    /// Whether the named descendant holds `true` or `1`.
     pub fn flag(&self, name: &str) -> bool {
         matches!(self.value(name), Some("true" | "1"))
     }
@@ -79,7 +79,7 @@ impl Element {
     /// Parses a UTF-8 document.
     pub fn parse(document: &[u8]) -> Result<Self, String> {
         let text = std::str::from_utf8(document).map_err(|error| error.to_string())?;
-        // Clients written in C may count the terminator.
+        // C clients may include the NUL terminator in the length.
         let mut reader = Reader::from_str(text.trim_end_matches('\0'));
         reader.config_mut().expand_empty_elements = true;
         Self::read(&mut reader).map_err(|error| format!("{error} near byte {}", reader.buffer_position()))
@@ -113,7 +113,7 @@ impl Element {
         Ok(current.children.pop().filter(|_| is_complete).ok_or("expected one complete root element")?)
     }
 
-    /// The document with this root.
+    /// Serialises a document with this element as its root.
     pub fn document(&self) -> String {
         let mut output = String::from(r#"<?xml version="1.0" encoding="UTF-8"?>"#);
         self.write(&mut output);

@@ -1,5 +1,5 @@
-//! Access control: a request needs a token or session whose role may use the operation. Metrics need no
-//! token on loopback, unless a web page of another site makes the browser ask.
+//! Access control: a request needs a token or session whose role permits the operation. Metrics need no token on
+//! loopback, unless the request may come from a browser through DNS rebinding.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use super::idempotency;
 use super::listen::{ConnectionAuth, Peer};
 use super::security::login;
 
-/// Lets a request through or refuses it.
+/// Middleware that authenticates and authorises a request, and masks its response.
 pub async fn admit(
     State(context): State<Arc<NodeContext>>,
     ConnectInfo(peer): ConnectInfo<Peer>,
@@ -63,7 +63,7 @@ pub async fn admit(
         let what = if is_without { "missing access token" } else { "invalid, expired or revoked token" };
         return login::challenge(&request, unauthorized(what));
     };
-    // All answers pass here, and so do refusals, which may name what was asked for.
+    // Every response is masked here, including errors, which may echo the request.
     let mask = match wanted(request.uri()) {
         PrivacyLevel::Full => bearer.mask.clone(),
         less => {
@@ -82,8 +82,8 @@ pub async fn admit(
     mask.mask_response(answer).await
 }
 
-/// How much of people outside the answer may show. Somebody who passes it on to others may want less than the
-/// token permits: `numbers=last4`.
+/// The privacy level requested for external parties. A client that forwards the response may ask for less than its
+/// token permits, with `numbers=last4`.
 fn wanted(uri: &Uri) -> PrivacyLevel {
     let mut fields = uri.query().unwrap_or_default().split('&');
     match fields.any(|field| field == "numbers=last4") {
@@ -92,7 +92,7 @@ fn wanted(uri: &Uri) -> PrivacyLevel {
     }
 }
 
-/// Checks that the bearer may do what the request asks for.
+/// Checks that the principal may perform the requested operation.
 async fn permit(context: &NodeContext, bearer: &Principal, request: &mut Request) -> Result<AuditedAction, ApiError> {
     let named = request.extract_parts::<RawPathParams>().await;
     let named = named.map_err(|error| ApiError::bad_request(error.to_string(), "send the path as UTF-8"))?;
@@ -122,9 +122,8 @@ fn audit_reason(headers: &HeaderMap) -> Result<Option<String>, ApiError> {
     }
 }
 
-/// True when the Host header names this node by an address or as `localhost`. If it has a name,
-/// another site may have let that name resolve to this machine (DNS rebinding), so that its
-/// page could read the response.
+/// True if the Host header is an IP address or `localhost`. Any other host name could have been pointed at this machine
+/// by another site (DNS rebinding), whose page could then read the response.
 fn is_named_by_address(headers: &HeaderMap) -> bool {
     let Some(host) = headers.get(header::HOST) else {
         // HTTP/1.0, which no browser uses.
@@ -147,8 +146,8 @@ fn token(headers: &HeaderMap) -> Option<&str> {
     scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
 }
 
-/// The token of a page that opens a WebSocket. A browser lets it set no header but the list of protocols
-/// that it offers, so the token stands there, after `bearer.`: an address would end up in logs.
+/// The token of a browser WebSocket handshake. The only header that a page can set is the subprotocol list, so the
+/// token is sent there with the prefix `bearer.`; in the URL it would end up in logs.
 fn offered_token(headers: &HeaderMap) -> Option<&str> {
     let lists = headers.get_all(header::SEC_WEBSOCKET_PROTOCOL).iter();
     let lists = lists.filter_map(|list| list.to_str().ok());

@@ -1,4 +1,4 @@
-//! The gate in front of all routes: no response is built from incomplete data.
+//! Middleware in front of all routes, so that no response is built from incomplete data.
 
 use std::io;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinError;
 use tokio_util::sync::CancellationToken;
 
-/// Answers 503 while this node is fenced or catching up, and if that begins during a read.
+/// Returns 503 while this node is fenced or catching up, including when that starts during a read.
 pub async fn gate(State(context): State<Arc<NodeContext>>, request: Request, next: Next) -> Result<Response, ApiError> {
     let path = request.uri().path();
     if path == ops::metrics::OPERATION.path || path.starts_with("/health/") {
@@ -31,13 +31,13 @@ pub async fn gate(State(context): State<Arc<NodeContext>>, request: Request, nex
     }
     match catch_read_error(next.run(request)).await {
         Ok(response) if response.status().is_success() => Ok(response),
-        // Clients repeat a change after 503, but this one may have been committed.
+        // Clients retry a write after a 503, but this one may have been committed.
         _ if guard.is_cancelled() => Err(commit::outcome_unknown()),
         result => result,
     }
 }
 
-/// Aborts a streamed body once `guard` is cancelled, so that the client cannot take it for complete.
+/// Aborts a streamed body once `guard` is cancelled, so that the client cannot mistake it for complete.
 fn guarded(body: Body, guard: CancellationToken) -> Body {
     if HttpBody::size_hint(&body).exact().is_some() {
         return body;
@@ -51,7 +51,8 @@ fn guarded(body: Body, guard: CancellationToken) -> Body {
     }))
 }
 
-/// A body of the parts that `producer` sends. It is aborted if the producer unwinds, as after a failed read.
+/// A body streamed from the chunks that `producer` sends. It is aborted if the producer unwinds, e.g. after a failed
+/// read.
 pub fn streamed(
     mut parts: mpsc::Receiver<io::Result<Bytes>>,
     producer: impl Future<Output = Result<(), JoinError>> + Send + 'static,

@@ -100,7 +100,7 @@ async fn act(
         None => wanted(&reader, action)?,
     };
     if let Action::Forget { node } = action {
-        // The group is changed before the command below could refuse a revoked token.
+        // The Raft membership changes before the command below could reject a revoked token, so check it first.
         reader.audit().await?;
         remove(&*Unscoped::from_reader(&reader)?, node, force).await?;
     }
@@ -111,7 +111,7 @@ async fn act(
     let act = Command::Act { id: id.clone(), tenant, action };
     reader.commit(&act).await?;
     if let Some(call) = parked {
-        // The next question is where.
+        // Wait until the slot is visible, since clients read it next.
         let is_there = |row: &CallRow| row.parked_slot().is_some();
         reader.wait_applied(&call, |row| row.is_none_or(is_there)).await;
     }
@@ -122,7 +122,7 @@ fn outcome(id: String, call: Option<CallId>, later: bool) -> Json<api::CommandOu
     Json(api::CommandOutcome { id, outcome: "done".to_owned(), error: None, call: call.map(Into::into), later })
 }
 
-/// True for a pause, wrap-up or sign-out that waits until the agent's call is over.
+/// True for a pause, wrap-up or sign-out that is deferred until the agent's call ends.
 fn begins_later(reader: &Reader, action: &api::Action) -> bool {
     let (name, is_pause) = match action {
         api::Action::AgentPause { agent, .. } => (agent, true),
@@ -291,7 +291,7 @@ fn wanted(reader: &Reader, action: api::Action) -> Result<Action, ApiError> {
 }
 
 fn user_event(name: String, lines: &[String]) -> Result<Action, ApiError> {
-    // Clients would take the event for another one, or for a response.
+    // These headers would make clients mistake the event for another event or a response.
     const RESERVED: [&str; 4] = ["event", "response", "privilege", "userevent"];
     let mut headers = vec![("UserEvent".to_owned(), name)];
     for line in lines {

@@ -20,7 +20,8 @@ use tokio::time::timeout;
 use super::router::body_limit;
 use crate::limits;
 
-/// The resources whose writes respond without customer data. The stored responses of all others end with an erasure.
+/// Resources whose write responses contain no customer data. Stored responses of all other resources are dropped on an
+/// erasure.
 const IMPERSONAL: [&str; 18] = [
     "actors",
     "alarms",
@@ -42,10 +43,10 @@ const IMPERSONAL: [&str; 18] = [
     "users",
 ];
 
-/// Bounds the memory of buffered files, as their handlers do.
+/// Limits concurrently buffered file uploads, as their handlers do.
 static FILES: Semaphore = Semaphore::const_new(4);
 
-/// Runs `handler`, at most once per key. It is an error if access control has refused the request.
+/// Runs `handler` at most once per key. `handler` is an error if access control has rejected the request.
 pub async fn serve(
     context: &NodeContext,
     (author, token): (Author, &str),

@@ -1,14 +1,12 @@
-//! The listening socket: plain HTTP on loopback, TLS elsewhere. Handshakes run in parallel.
+//! The API listener: plain HTTP on loopback, TLS elsewhere. Handshakes run concurrently.
 //!
-//! No client can occupy a place by doing nothing. The handshake, the first request and the
-//! pause between requests have time limits. A client that has vanished is found by TCP
-//! keep-alive, which is the only limit for the event stream.
+//! An idle client cannot hold a slot indefinitely: the handshake, the first request and the gap between requests all
+//! have timeouts. Dead peers are detected by TCP keepalive, which is the only timeout on the event stream.
 //!
-//! The number of connections is limited, in all and for each address. When all places are taken,
-//! a newcomer gets the place of a connection that has shown no token, from the address that holds
-//! the most; so strangers can occupy all places and still keep nobody out. Before that, a token that
-//! has more than its share loses one. Where there is no such connection, the newcomer is closed at
-//! once, so that its client notices and accepting never waits.
+//! Connections are limited in total and per source address. When all slots are taken, a new connection first evicts one
+//! from a token that exceeds its quota, and otherwise an unauthenticated connection from the address that holds the
+//! most, so unauthenticated clients cannot lock others out by filling every slot. If nothing can be evicted, the new
+//! connection is closed immediately, so that its client notices and the accept loop never blocks.
 
 mod eviction;
 
@@ -63,7 +61,7 @@ pub enum ListenError {
 #[derive(Clone, Copy, Debug)]
 pub struct Peer(pub SocketAddr);
 
-/// The bound socket, which does not accept yet.
+/// A bound socket that is not accepting yet.
 pub struct ApiListener {
     listener: TcpListener,
     acceptor: Option<TlsAcceptor>,
@@ -71,7 +69,7 @@ pub struct ApiListener {
     pub(super) budget: ConnectionBudget,
 }
 
-/// The connection limits, which listeners share so that together they stay within the descriptor limit.
+/// The connection limits, shared between listeners so that together they stay within the file descriptor limit.
 #[derive(Clone, Default)]
 pub struct ConnectionBudget(Arc<OnceLock<Mutex<Places>>>);
 
@@ -108,8 +106,8 @@ impl ApiListener {
         })
     }
 
-    /// Serves `app` until `stop`. Then the socket is closed, and each connection as soon as its
-    /// present request is answered. WebSockets end by themselves.
+    /// Serves `app` until `stop` is cancelled, then closes the socket and shuts each connection down gracefully after
+    /// its current request. WebSockets handle shutdown themselves.
     pub async fn serve(self, app: Router, stop: CancellationToken) {
         let Self { listener, acceptor, bounds, budget } = self;
         let places = budget.0.get_or_init(|| Mutex::new(Places::new(bounds)));
@@ -158,14 +156,14 @@ impl Default for Bounds {
     }
 }
 
-/// Accepts for ever.
+/// The accept loop; never returns.
 async fn accept(listener: &TcpListener, host: &Host, places: &Mutex<Places>, open: &TaskTracker) {
     let mut noted: Option<Instant> = None;
     loop {
         let (stream, peer) = match listener.accept().await {
             Ok(accepted) => accepted,
             Err(error) => {
-                // Probably there are no file descriptors left: give other parts time to close some.
+                // Most likely out of file descriptors: back off so that other components can close some.
                 tracing::warn!(%error, "failed to accept API connection");
                 tokio::time::sleep(Duration::from_millis(100)).await;
                 continue;
@@ -188,14 +186,13 @@ async fn accept(listener: &TcpListener, host: &Host, places: &Mutex<Places>, ope
                     }
                 });
             }
-            // Without keep-alive, a vanished client could occupy the place for ever.
+            // Without keepalive, a dead peer could hold the slot forever.
             Err(error) => tracing::debug!(%peer, %error, "API connection setup failed"),
         }
     }
 }
 
-/// Sends small answers at once, and turns on TCP keep-alive so that a vanished client is
-/// noticed.
+/// Disables Nagle's algorithm, and enables TCP keepalive to detect dead peers.
 fn watch(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let socket = SockRef::from(stream);
@@ -207,37 +204,37 @@ fn watch(stream: &TcpStream) -> io::Result<()> {
     socket.set_tcp_user_timeout(Some(limits::UNTAKEN_MAX))
 }
 
-/// The connections of one address, the oldest first.
+/// The connections of one source address, oldest first.
 type Connections = BTreeMap<u64, Held>;
 
-/// A connection as the table of places knows it.
+/// A connection's entry in the slot table.
 #[derive(Debug)]
 struct Held {
     permit: OwnedSemaphorePermit,
     proven: ConnectionAuth,
-    /// Ends the connection.
+    /// Cancel to close the connection.
     gone: CancellationToken,
 }
 
 struct Places {
-    /// Places for all clients.
+    /// Slots available to all clients.
     common: Arc<Semaphore>,
-    /// The connections that occupy them, by address.
+    /// The connections holding shared slots, by source address.
     held: Arc<Mutex<HashMap<IpAddr, Connections>>>,
-    /// How many of those places one address may occupy.
+    /// Maximum shared slots per source address.
     per_source: usize,
-    /// How many of them one token keeps when others need some.
+    /// Slots that a token may keep under contention.
     per_token: usize,
-    /// Reserved for clients on this machine, when all others are taken.
+    /// Slots reserved for local clients, used when no shared slot is available.
     kept: Arc<Semaphore>,
     accepted: u64,
 }
 
-/// A place; free when dropped.
+/// A connection slot, released on drop.
 #[derive(Debug)]
 struct Place {
     proven: ConnectionAuth,
-    /// Cancelled when a newcomer gets the place.
+    /// Cancelled when the connection is evicted.
     gone: CancellationToken,
     hold: Hold,
 }
@@ -253,12 +250,12 @@ impl ConnectionSlot {
     }
 }
 
-/// The limit that a place counts against.
+/// The pool that a slot was taken from.
 #[derive(Debug)]
 enum Hold {
-    /// One of the places for all clients.
+    /// A slot available to all clients.
     Common { held: Arc<Mutex<HashMap<IpAddr, Connections>>>, source: IpAddr, number: u64 },
-    /// One of those for clients on this machine.
+    /// A slot reserved for local clients.
     Kept { _permit: OwnedSemaphorePermit },
 }
 
@@ -295,7 +292,7 @@ impl Places {
         if let Some(place) = self.take_common(source) {
             return Some(place);
         }
-        // A client that connects to an address of its own machine comes from that same address.
+        // A client connecting to one of its own host's addresses uses that address as its source.
         let own = stream.local_addr().is_ok_and(|own| own.ip() == peer.ip());
         let is_here = own || source.is_loopback();
         let kept = is_here.then(|| Arc::clone(&self.kept).try_acquire_owned());
@@ -306,7 +303,7 @@ impl Places {
         })
     }
 
-    /// One of the places for all clients, unless this address has its share of them already.
+    /// Takes a shared slot, evicting another connection if this address is at its limit or no slot is free.
     fn take_common(&mut self, source: IpAddr) -> Option<Place> {
         let mut held = self.held.lock();
         let own = held.get(&source).map_or(0, BTreeMap::len);
@@ -336,7 +333,7 @@ struct Host {
 }
 
 impl Host {
-    /// Serves one connection until it ends or is idle too long, or the node shuts down.
+    /// Serves one connection until it closes or times out, or the node shuts down.
     async fn attend(self, stream: TcpStream, place: Place, peer: Peer) {
         let Some(kind) = self.shake_hands(stream).await else {
             return;
@@ -368,7 +365,7 @@ impl Host {
             }
         };
         let ended = tokio::select! {
-            // If a request arrives just as the idle time ends, the request wins.
+            // If a request arrives just as the timeout expires, the request wins.
             biased;
             ended = connection.as_mut() => ended,
             () = silence => return,
@@ -382,7 +379,7 @@ impl Host {
         }
     }
 
-    /// The TLS handshake, if there is one; `None` when it fails.
+    /// Performs the TLS handshake, if TLS is enabled; `None` on failure.
     async fn shake_hands(&self, stream: TcpStream) -> Option<PlainOrTls> {
         let Some(acceptor) = &self.acceptor else {
             return Some(Either::Left(stream));
@@ -397,7 +394,7 @@ impl Host {
     }
 }
 
-/// A connection and its place.
+/// A stream that holds its connection slot.
 #[derive(Debug)]
 struct Stream {
     kind: PlainOrTls,
@@ -438,19 +435,19 @@ mod tests {
 
     use super::*;
 
-    /// Long enough on the busiest machine.
+    /// Long enough for a heavily loaded machine.
     const PATIENCE: Duration = Duration::from_secs(20);
-    /// A limit under test.
+    /// A timeout under test.
     const SHORT: Duration = Duration::from_millis(200);
-    /// A limit not under test.
+    /// A timeout that must not fire.
     const LONG: Duration = Duration::from_secs(600);
-    /// Longer than [`SHORT`] by far.
+    /// Much longer than [`SHORT`].
     const LATE: Duration = Duration::from_secs(1);
     const ROOMY: Bounds =
         Bounds { connections: 8, per_source: 8, per_token: 8, kept: 0, first_request: LONG, idle: LONG };
     const ANSWERED: &str = "HTTP/1.1 200 OK\r\n";
 
-    /// An interface on a port of its own.
+    /// A server on an ephemeral port.
     struct Open {
         address: SocketAddr,
         stop: CancellationToken,
@@ -481,7 +478,7 @@ mod tests {
         }
     }
 
-    /// Answers with the client's address.
+    /// Responds with the client's address.
     fn app() -> Router {
         let who = |ConnectInfo(peer): ConnectInfo<Peer>| async move { peer.0.to_string() };
         Router::new().route("/", get(who))
@@ -496,7 +493,7 @@ mod tests {
         String::from_utf8_lossy(&answer[..length]).into_owned()
     }
 
-    /// All that arrives until the other side closes or breaks the connection.
+    /// Reads until the peer closes or resets the connection.
     async fn rest(stream: &mut TcpStream) -> String {
         let mut heard = Vec::new();
         let read = timeout(PATIENCE, stream.read_to_end(&mut heard)).await;
@@ -618,7 +615,7 @@ mod tests {
         let bounds = Bounds { connections: 4, per_source: 3, per_token: 2, ..ROOMY };
         let open = Open::new(bounds, Router::new().route("/", get(prove))).await;
         let mut held = Vec::new();
-        // The last two come from an address that has its share, and when all places are taken.
+        // The fifth comes from an address at its limit, and the sixth when all slots are taken.
         for host in [2, 2, 2, 3, 2, 4] {
             let mut client = open.client_at(host).await;
             assert!(ask(&mut client).await.starts_with(ANSWERED), "{host}");

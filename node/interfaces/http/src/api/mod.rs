@@ -1,8 +1,8 @@
-//! The HTTP and WebSocket interface, version 1, on every node.
+//! Version 1 of the HTTP and WebSocket API, served by every node.
 //!
-//! Reads summarise the state under a short lock. Changes are proposed as commands and answered
-//! after their commit. Nothing is decided here. Bodies, times, connections and event readers
-//! are limited.
+//! Reads build their response from the state under a short lock. Writes are proposed as commands and answered once
+//! committed; handlers hold no business logic. Body sizes, request durations, connections and event subscribers are
+//! limited.
 
 #[macro_use]
 mod binding;
@@ -61,9 +61,9 @@ use crate::limits;
 
 pub use self::listen::ListenError;
 
-/// Serves the interface at `address` until [`NodeContext::stop`] is cancelled: plain HTTP
-/// on loopback, TLS elsewhere. A node elsewhere is served on loopback too, at the same port,
-/// for commands on its machine; where several nodes share a machine the first has that port.
+/// Serves the API at `address` until [`NodeContext::stop`] is cancelled: plain HTTP on loopback, TLS elsewhere. A
+/// non-loopback address is also served on loopback at the same port, for local CLI commands; if several nodes share a
+/// host, the first one gets that port.
 pub async fn serve(
     context: &Arc<NodeContext>,
     address: SocketAddr,
@@ -108,8 +108,8 @@ pub async fn serve(
     Ok(task::spawn(serving))
 }
 
-/// Checks the invariants of the committed state after a change, at most every second. If there are many calls and
-/// agents, only the counts are checked, so that `apply` never waits long.
+/// Checks the invariants of the committed state after a change, at most once per second. With many calls and agents
+/// only the counters are checked, so that `apply` is never blocked for long.
 async fn watch_state(context: Arc<NodeContext>) {
     let mut every = beat::aligned_interval(limits::CHECK_INTERVAL);
     let mut checked = 0;

@@ -107,7 +107,7 @@ mod tests {
     use strowger_api::ops::Grant;
     use strowger_service::security::permissions::{self, Permissions};
 
-    /// The types of commands that the schemas describe.
+    /// Collects the command types that a schema describes.
     fn types(schema: &Value, found: &mut Vec<String>) {
         let tag = schema.pointer("/properties/type/enum/0");
         found.extend(tag.and_then(Value::as_str).map(str::to_owned));
@@ -169,7 +169,7 @@ mod tests {
         assert!(wrong.is_empty(), "unknown, or not for agents: {wrong:?}");
     }
 
-    /// Any other would need a new override in integrators' generator configurations.
+    /// Any other media type would need a new override in integrators' generator configurations.
     #[test]
     fn responses_use_only_released_media_types() {
         let released = ["application/json", "application/octet-stream", "application/zip", "audio/wav"];

@@ -1,8 +1,8 @@
-//! The pages for agents and for wallboards. Their files are part of this program and need no token,
-//! because they hold no data: a page asks for that with the token of the person who logs in at it.
+//! The web pages for agents and wallboards. Their files are embedded in the binary and need no token, because they
+//! contain no data: a page fetches that with the logged-in user's token.
 //!
-//! When its node dies, a page goes on with another one. So its security policy names the addresses of
-//! all nodes, and [`cors`] lets the pages of one node ask another.
+//! When its node fails, a page fails over to another. Its content security policy therefore lists all node addresses,
+//! and [`cors`] allows cross-node requests.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::IpAddr;
@@ -31,7 +31,7 @@ macro_rules! files {
     };
 }
 
-/// The pages' own files.
+/// First-party assets.
 pub(super) static FILES: &[StaticAsset] = files![
     "agent.html"
     "agent.js"
@@ -190,7 +190,7 @@ pub(super) fn answer(context: &NodeContext, asked: &HeaderMap, name: &str) -> Re
         (header::CONTENT_SECURITY_POLICY, policy.as_str()),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (header::REFERRER_POLICY, "no-referrer"),
-        // Pages that open this one get no hold of it.
+        // Prevents an opener from keeping a reference to this window.
         (opener, "same-origin-allow-popups"),
     ];
     if matches!(name, "agent.html" | "embed.html" | "portal.html") {
@@ -200,18 +200,18 @@ pub(super) fn answer(context: &NodeContext, asked: &HeaderMap, name: &str) -> Re
     (headers, file.text).into_response()
 }
 
-/// The port by which a browser has reached this node. The other nodes serve the same one.
+/// The port on which the browser reached this node. All nodes serve the same port.
 pub(super) fn request_port(asked: &HeaderMap) -> Option<u16> {
     let host = asked.get(header::HOST)?.to_str().ok()?;
     host.parse::<Authority>().ok()?.port_u16()
 }
 
-/// Says what a page may do: run and show the files of this node only, ask these nodes, signal at these
-/// addresses if it is a phone, and be part of no other page (CSP level 3).
+/// The content security policy (CSP level 3): load resources from this node only, connect to `nodes` and to the
+/// softphone's `sip_servers`, and forbid framing.
 pub(super) fn content_security_policy(nodes: &[IpAddr], port: Option<u16>, phones: &[String]) -> String {
     let port = port.map(|port| format!(":{port}")).unwrap_or_default();
     let mut asks = "'self'".to_owned();
-    // A policy cannot name an address of IPv6.
+    // CSP source expressions cannot contain IPv6 addresses.
     for node in nodes.iter().filter(|node| node.is_ipv4()) {
         let [http, ws] = match node.is_loopback() {
             true => ["http", "ws"],
@@ -229,7 +229,7 @@ pub(super) fn content_security_policy(nodes: &[IpAddr], port: Option<u16>, phone
     )
 }
 
-/// The addresses at which the nodes serve this interface, those that are up first.
+/// The nodes' API addresses, with those that are up first.
 pub(super) fn node_addresses(context: &NodeContext) -> Vec<IpAddr> {
     let state = context.state.read();
     let nodes = state.nodes.values().map(|row| (!row.up, row.address));
@@ -243,8 +243,8 @@ pub async fn addresses(Bypass(context): Bypass) -> Json<Vec<String>> {
     Json(nodes.iter().map(ToString::to_string).collect())
 }
 
-/// Lets pages that this node has not served ask it (CORS). They need a token like everybody else, and a
-/// browser adds none by itself. Paths outside `/v1/` are left out, since some of them need no token.
+/// Allows cross-origin requests (CORS). They still need a token, which browsers never add automatically. Paths outside
+/// `/v1/` are excluded, since some of them need no token.
 pub async fn cors(request: Request, next: Next) -> Response {
     let headers = request.headers();
     if !headers.contains_key(header::ORIGIN) || !request.uri().path().starts_with("/v1/") {
@@ -267,7 +267,7 @@ pub async fn cors(request: Request, next: Next) -> Response {
             header::ACCESS_CONTROL_ALLOW_HEADERS,
             "authorization, content-type, idempotency-key, prefer, strowger-reason",
         );
-        // Browsers ask again after two hours at the latest.
+        // Browsers cache a preflight for at most two hours.
         say(header::ACCESS_CONTROL_MAX_AGE, "7200");
     }
     response
@@ -333,7 +333,7 @@ mod tests {
         }
     }
 
-    /// The names of the texts of a language.
+    /// The message keys in a translation file.
     fn names(file: &str) -> BTreeSet<&'static str> {
         let lines = text(file).lines().filter_map(|line| line.split_once(": "));
         let names = lines.map(|(name, _)| name.trim());

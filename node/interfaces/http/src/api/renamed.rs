@@ -11,7 +11,7 @@ use strowger_api::ops::RENAMED;
 /// The date of the deprecation, 2026-12-31 (RFC 9745).
 const DEPRECATED_AT: &str = "@1798675200";
 
-/// A router's own layers run after routing, hence the outer one.
+/// A router's layers run after routing, so the rewrite needs an outer router.
 pub fn with_successors(router: Router) -> Router {
     Router::new().fallback_service(router).layer(middleware::from_fn(rewrite))
 }

@@ -19,7 +19,7 @@ use super::{
 use crate::limits;
 
 /// # Panics
-/// If an operation has no handler, or its class contradicts its access. Every API test would show it.
+/// If an operation has no handler, or its class contradicts its access. Every API test would catch that.
 fn routes() -> Vec<Route> {
     let routes = [
         acd::routes(),
@@ -97,7 +97,7 @@ fn declared(context: Arc<NodeContext>) -> Router {
         // The path itself is the secret.
         .route("/listen/{pass}", get(recording::link::open))
         .merge(conversation::connectors::public_routes())
-        // Files without data.
+        // Static assets, which contain no data.
         .route("/agent", pages::page("agent.html"))
         .route("/portal", pages::page("portal.html"))
         .route("/wall", pages::page("wall.html"))

@@ -20,7 +20,7 @@ routes! {
 }
 
 pub(super) const QUERY_BYTES: usize = 256;
-/// Searches take turns, so that scans use at most one core.
+/// Serialises searches, so that scans use at most one core.
 pub(super) static SEARCHING: Semaphore = Semaphore::const_new(1);
 
 pub async fn search(reader: Reader, Query(query): Query<FullTextQuery>) -> Result<Json<SearchPage>, ApiError> {

@@ -68,7 +68,7 @@ async fn check(inputs: Arc<Inputs>, request: Request, next: Next) -> Result<Resp
     Ok(response)
 }
 
-/// The first `handling` counts (RFC 7240 §2).
+/// Only the first `handling` preference applies (RFC 7240 §2).
 fn prefers_strict(headers: &HeaderMap) -> bool {
     let lists = headers.get_all("prefer").iter().filter_map(|list| list.to_str().ok());
     lists

@@ -41,7 +41,7 @@ fn desired(context: &NodeContext) -> Desired {
     Desired { web, addresses, secrets_version }
 }
 
-/// Follows the site, the service addresses and the installed certificate.
+/// Reconciles the listeners with the site, the service addresses and the installed certificate.
 pub(super) async fn run(context: Arc<NodeContext>, budget: ConnectionBudget) {
     let Some(resolver) = context.certificates.sip.clone() else {
         return std::future::pending().await;

@@ -32,7 +32,7 @@ const ACCOUNTS: [Metric<AccountRow>; 2] = [
     ("strowger_problem_messages", "Set-aside, failed and unknown messages not yet dismissed.", |row| Some(row.problems)),
 ];
 
-/// Appends them. They are cluster-wide, so every node reports the same values.
+/// Appends the channel metrics. They are cluster-wide, so every node reports the same values.
 pub fn append(out: &mut String, state: &State, now: TimeMs) {
     let mut queues = strowger_analytics::statistics::live(state, StatsGrouping::Channel, now);
     for one in &mut queues {
@@ -53,7 +53,7 @@ pub fn append(out: &mut String, state: &State, now: TimeMs) {
     }
 }
 
-/// Adds spam and merged duplicates back, because Prometheus takes a falling counter for a restart.
+/// Adds spam and merged duplicates back, because Prometheus interprets a decreasing counter as a reset.
 fn add_retracted(state: &State, one: &mut CallStats) -> Option<()> {
     let (channel, queue) = one.name.split_once(':')?;
     let subject = Subject::ChannelQueue(Medium::from_name(channel)?, queue.into());

@@ -6,7 +6,7 @@ use strowger_state::State;
 
 use super::{head, line};
 
-/// Appends them. Dead letters are cluster-wide; the rest comes from the runners on this node.
+/// Appends the job metrics. Dead letters are cluster-wide; the rest come from the runners on this node.
 pub fn append(out: &mut String, state: &State) {
     let queues = strowger_background::jobs::metrics::snapshot();
     let name = "strowger_job_attempts_total";

@@ -4,7 +4,7 @@ use strowger_api::ReportingCopy;
 
 use super::{head, hundredths, line, seconds};
 
-/// Appends those of this node's copies.
+/// Appends the metrics of this node's reporting databases.
 pub fn append(out: &mut String, copies: &[ReportingCopy]) {
     let mut gauge = |name: &str, help: &str, value: fn(&ReportingCopy) -> Option<String>| {
         head(out, name, "gauge", help);

@@ -10,7 +10,7 @@ fn trunk(state: &str) -> api::Trunk {
     api::Trunk { name: state.to_owned(), state: state.to_owned(), ..api::Trunk::default() }
 }
 
-/// The metrics of an exchange that has one of everything.
+/// Renders a snapshot with one of everything.
 fn sample() -> String {
     let figures = [api::CallStats {
         tenant: "a\"b\\c\nd".to_owned(),
@@ -152,7 +152,7 @@ fn labels_are_escaped_and_names_are_those_of_the_interface() {
     assert!(!text.contains("strowger_trunk_up{trunk=\"unknown\"}"));
 }
 
-/// The metrics that a text names.
+/// The metric names mentioned in a text.
 fn named(text: &str) -> BTreeSet<&str> {
     let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     words.filter(|word| word.starts_with("strowger_")).collect()

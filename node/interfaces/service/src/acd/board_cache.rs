@@ -1,4 +1,4 @@
-//! The boards and lists of agents that were made last for supervisors.
+//! Caches supervisors' dashboards and agent lists.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,20 +15,20 @@ use crate::response_cache::ResponseCache;
 use crate::security::access_scope::AccessScope;
 use crate::security::principal::Principal;
 
-/// The boards made last. Twenty consoles of supervisors with the same rights cost little more than one.
+/// Cached dashboards, so that twenty supervisor consoles with the same permissions cost little more than one.
 #[derive(SmartDefault)]
 pub struct BoardCache {
-    /// The part that all of them show, by the things that the reader sees.
+    /// The part common to all responses, keyed by access scope.
     #[default(ResponseCache::new(limits::BOARD_REST))]
     pub looks: ResponseCache<AccessScope, Arc<api::Board>>,
-    /// Whole answers.
-    // It adds only the callers of one queue.
+    /// Complete responses.
+    // A response only adds one queue's callers to the snapshot.
     #[default(ResponseCache::new(Duration::ZERO))]
     pub answers: ResponseCache<BoardCacheKey, Bytes>,
-    /// Lists of agents. Each may need the names of hundreds of customers.
+    /// Agent lists. Each may need hundreds of customer names.
     #[default(ResponseCache::new(Duration::ZERO))]
     pub agents: ResponseCache<BoardCacheKey, Bytes>,
-    /// The forecast need of each queue.
+    /// The forecast staffing requirement of each queue.
     pub next_hour: NextHour,
     pub(crate) live: LiveCache,
 }
@@ -37,7 +37,7 @@ pub struct BoardCache {
 pub struct BoardCacheKey {
     pub scope: AccessScope,
     pub role: Role,
-    /// True if names of people outside are hidden from the reader.
+    /// True if the names of external parties are masked for this principal.
     pub hides_names: bool,
     /// The queue whose callers or agents are shown.
     pub queue: Option<String>,

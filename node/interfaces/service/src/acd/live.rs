@@ -1,6 +1,7 @@
 //! The caches behind `GET /v1/live`, whose cost follows the rate of change rather than the size of the site.
 //!
-//! A [`Frame`] holds the work that all scopes share. Rendered rows are cached per set of rights and never cross it.
+//! A [`Frame`] holds the work that all scopes share. Rendered rows are cached per permission set and never shared
+//! between sets.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -34,7 +35,7 @@ pub(crate) struct LiveCache {
 }
 
 impl LiveCache {
-    /// The shared frame. A site change ends it early, because it may reassign queues.
+    /// The shared frame. A site change invalidates it early, because it may reassign queues.
     pub async fn frame(&self, context: &NodeContext) -> Arc<Frame> {
         let requested = Instant::now();
         let mut latest = self.frame.lock().await;
@@ -75,7 +76,7 @@ impl Frame {
     }
 }
 
-/// How far a cache has followed the state.
+/// A cache's position in the state and its journals.
 #[derive(Default)]
 pub(crate) struct Position {
     site: Option<Arc<Site>>,
@@ -100,7 +101,7 @@ impl Position {
     }
 }
 
-/// The board of one set of rights.
+/// The dashboard for one permission set.
 #[derive(Default)]
 pub(crate) struct LiveBoard {
     pub refreshed: Option<Instant>,
@@ -128,7 +129,7 @@ impl LiveBoard {
     }
 }
 
-/// The agents or calls of one set of rights.
+/// The agents or calls visible to one permission set.
 #[derive(SmartDefault)]
 pub(crate) struct LiveTable<K> {
     pub refreshed: Option<Instant>,
@@ -142,8 +143,8 @@ pub(crate) struct LiveTable<K> {
 impl<K: Clone + Ord> LiveTable<K> {
     /// The keys to render again: those that `changed`, or all if that is unknown.
     ///
-    /// A row also shows things that are in no journal, such as customer names and audio quality. So a share of
-    /// those that `may_drift` is added, which covers the table in [`limits::LIVE_SWEEP`].
+    /// A row also shows things that are in no journal, such as customer names and audio quality. So a fraction of those
+    /// that `may_drift` is added, which covers the table in [`limits::LIVE_SWEEP`].
     pub fn stale_keys<R>(
         &mut self,
         state: &State,
@@ -171,7 +172,7 @@ impl<K: Clone + Ord> LiveTable<K> {
 /// Rows that are serialised once for all their readers.
 #[derive(SmartDefault)]
 pub(crate) struct JsonRows {
-    /// Invalidates the cursors of other nodes, rights and sites.
+    /// Invalidates cursors issued for other nodes, permission sets or sites.
     #[default(format!("{:016x}.", rand::random::<u64>()))]
     epoch: String,
     rows: BTreeMap<String, Box<RawValue>>,

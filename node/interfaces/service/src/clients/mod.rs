@@ -1,7 +1,7 @@
 //! Client boundaries for agents, and the client that a request refers to.
 //!
-//! Whoever invites an agent can log in as that agent. A login that a client controls therefore names the client,
-//! and is suspended while its agent could be given another client's work.
+//! A user who invites an agent can log in as that agent. A login that a client controls therefore names the client, and
+//! is suspended while its agent could be given another client's work.
 
 pub mod billing;
 

@@ -21,7 +21,7 @@ use crate::view::operations::alarms::Finding;
 const RESUME_INTERVAL: Duration = Duration::from_millis(250);
 /// The pause before a job retries a row that it could not decode.
 const RETRY_INTERVAL: Duration = Duration::from_secs(30);
-/// A job that has run this long again has got past such a row.
+/// A restarted job that runs this long is considered past the undecodable row.
 const RECOVERED_AFTER: Duration = Duration::from_secs(120);
 
 pub(crate) const UNDECODABLE_NEXT: &str = "see `strowger explain SW0462`";
@@ -106,7 +106,7 @@ impl NodeContext {
         }
     }
 
-    /// Adds a finding for each unavailable node, and corrects those that call it down.
+    /// Adds a finding for each unavailable node, and corrects the findings that report it as down.
     pub(crate) fn add_unavailable(&self, found: &mut Vec<Finding>) {
         for (node, state) in self.cluster.unavailable_nodes() {
             let (node, next) = (NodeId(node).to_string(), advice(&state));

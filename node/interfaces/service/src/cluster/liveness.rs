@@ -1,5 +1,5 @@
-//! Whether signalling and calls go on. Requests are answered on another runtime, so an answer alone does not show it.
-//! A task beside the calls leaves a sign of life every second.
+//! Detects stalls of signalling and call processing. Requests run on another runtime, so an HTTP response alone does
+//! not prove liveness. A task on the call runtime records a heartbeat every second.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -10,10 +10,11 @@ use crate::NodeContext;
 
 const EVERY: Duration = Duration::from_secs(1);
 
-/// If the last sign is as old as this, signalling hangs: a busy machine is never so late, and phones begin to give up.
+/// Heartbeat age at which signalling counts as stalled: load alone never causes such a delay, and phones start to time
+/// out.
 const OLD: Duration = Duration::from_secs(5);
 
-/// The last sign of life of signalling and calls. Nobody waits for the first one.
+/// The last heartbeat of the call runtime. No stall is reported before the first one.
 #[derive(Default)]
 pub struct SignallingLiveness(parking_lot::Mutex<Option<Instant>>);
 
@@ -22,7 +23,7 @@ impl SignallingLiveness {
         *self.0.lock() = Some(at);
     }
 
-    /// Says for how long signalling and calls have hung; `None` while they go on.
+    /// Describes how long signalling has been stalled; `None` while it is live.
     pub fn describe_stall(&self) -> Option<String> {
         let last = *self.0.lock();
         let age = last?.elapsed();
@@ -30,7 +31,7 @@ impl SignallingLiveness {
     }
 }
 
-/// Leaves signs of life until the node ends. It has to run on the runtime of the calls.
+/// Records heartbeats until the node stops. Must run on the call runtime.
 pub async fn run(context: Arc<NodeContext>) {
     let mut every = beat::aligned_interval(EVERY);
     loop {

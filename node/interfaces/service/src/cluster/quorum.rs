@@ -1,8 +1,8 @@
-//! Whether this node reaches a majority. Only with one does the exchange take new calls and
-//! changes; readiness, alarms, metrics and lists of nodes all ask here.
+//! Tracks whether this node has quorum, without which it accepts no new calls or changes. Readiness, alarms, metrics
+//! and node lists all use this module.
 //!
-//! Without a majority nobody can commit that a node is down, so the committed state still says
-//! that every node is up. Then a list of nodes says what this node itself can reach.
+//! Without quorum, node failures cannot be committed, so the committed state still shows every node as up. Node lists
+//! then show this node's own view of reachability.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -24,10 +24,9 @@ impl NodeContext {
         self.cluster.leader().is_some() && self.cluster.lease_valid()
     }
 
-    /// True when no majority was reached for longer than an election takes: the exchange takes
-    /// no new calls.
+    /// True once quorum has been lost for longer than an election takes. The node then accepts no new calls.
     pub fn is_partitioned(&self) -> bool {
-        // A node that catches up has no lease yet, but a leader.
+        // A node that is catching up has a leader but no lease yet.
         let has_leader = |state: Unavailable| state.is_catching_up() && state != Unavailable::Empty;
         if self.has_quorum() || self.cluster.unavailable().is_some_and(has_leader) {
             *self.reached.0.lock() = Instant::now();
@@ -36,7 +35,7 @@ impl NodeContext {
         self.reached.0.lock().elapsed() >= limits::MAJORITY_WAIT
     }
 
-    /// The nodes as this one sees them. A quarantined node takes no part, even if it reaches others.
+    /// Reachability from this node. A quarantined node does not participate, even if it can reach others.
     pub fn reachability<'a>(&self, members: &'a [Member]) -> NodeReachability<'a> {
         NodeReachability {
             own: NodeId(self.cluster.node()),
@@ -46,7 +45,7 @@ impl NodeContext {
         }
     }
 
-    /// Waits a little for a majority: an election may be under way.
+    /// Waits briefly for quorum, since an election may be in progress.
     pub async fn require_quorum(&self) -> Result<(), ApiError> {
         let wait = async {
             while !self.has_quorum() {
@@ -57,11 +56,11 @@ impl NodeContext {
         reached.map_err(|_| ApiError::no_quorum())
     }
 
-    /// Waits until no majority was reached for a while.
+    /// Resolves once quorum has been lost for `QUORUM_WAIT`.
     pub async fn until_quorum_lost(&self) {
         let mut reached_at = tokio::time::Instant::now();
         loop {
-            // It looks first: the time may have passed only because this task was busy.
+            // Check quorum first: the time may have elapsed only because this task was delayed.
             if self.has_quorum() {
                 reached_at = tokio::time::Instant::now();
             } else if reached_at.elapsed() >= limits::MAJORITY_WAIT {
@@ -72,7 +71,7 @@ impl NodeContext {
     }
 }
 
-/// Remembers when a majority was last reached, until the node ends.
+/// Keeps the time of the last quorum current until the node stops.
 pub async fn watch(context: Arc<NodeContext>) {
     loop {
         context.is_partitioned();
@@ -84,7 +83,7 @@ pub async fn watch(context: Arc<NodeContext>) {
     }
 }
 
-/// True while this node may do what only one does at a time: copy, sort customers, or call for campaigns.
+/// True while this node may run singleton jobs such as CRM sync, re-segmentation and campaign dialling.
 pub fn is_active_leader(context: &NodeContext) -> bool {
     context.cluster.is_caught_up_leader() && context.cluster.lease_valid()
 }

@@ -23,14 +23,14 @@ use crate::NodeContext;
 /// Lets the node catch up and take its addresses first.
 pub(crate) const START_DELAY: Duration = Duration::from_secs(15);
 pub(crate) const INTERVAL: Duration = Duration::from_secs(24 * 3_600);
-/// How often a fault is rechecked: the node with the intact copy may be back.
+/// How often an error is rechecked: the node with the intact replica may be back.
 const RETRY: Duration = Duration::from_secs(60);
 /// Recordings between two checkpoints.
 const PAGE: usize = 256;
-/// Damaged recordings that the alarm names.
+/// Maximum number of damaged recordings listed in the alarm.
 const NAMED_MAX: usize = 3;
 
-/// What survives a restart. The position in the store does not, because keys contain personal data.
+/// Persisted across restarts. The position in the store is omitted, because keys contain personal data.
 #[derive(Default, Serialize, Deserialize)]
 struct Checkpoint {
     completed_ms: Option<u64>,

@@ -23,11 +23,11 @@ const TICK: Duration = Duration::from_secs(1);
 const RETRY_MAX: Duration = Duration::from_secs(60);
 /// A backlog raises the alarm after this time, and updates it at this interval.
 const ALARM_DELAY: Duration = Duration::from_secs(5);
-/// How long an orphan waits for the continuous backup, which needs it for a point in time before its deletion.
+/// How long an orphan is retained for the continuous backup, which needs it to restore to a point before its deletion.
 const ARCHIVE_WAIT: Duration = Duration::from_secs(300);
 /// Paces the scrub to 5 MB/s.
 const SCRUB_BYTES_PER_MS: u64 = 5_000;
-/// Lost attachments that the alarm names.
+/// Maximum number of lost attachments listed in the alarm.
 const NAMED_MAX: usize = 3;
 
 /// Runs on every node.
@@ -69,7 +69,7 @@ struct AttachmentSync {
     queue: BTreeSet<AttachmentId>,
     /// Files whose last fetch failed.
     failed: BTreeSet<AttachmentId>,
-    /// Those of them that no node has.
+    /// The failed files that no node has.
     lost: BTreeSet<AttachmentId>,
     last_error: Option<String>,
     retry_at: Instant,
@@ -192,7 +192,8 @@ impl AttachmentSync {
         (self.scrub_cursor, self.scrub_at) = (Some(key), Instant::now() + pause);
     }
 
-    /// The delay also hides a file that other nodes have deleted just before this one applies the deletion.
+    /// `ALARM_DELAY` also avoids a false alarm for a file that other nodes deleted just before this node applies the
+    /// deletion.
     fn report(&mut self) {
         let now = Instant::now();
         let has_backlog = !self.queue.is_empty() || !self.failed.is_empty();

@@ -13,9 +13,9 @@ use strowger_platform::rate_limit::{Buckets, source_of};
 
 /// Addresses tracked per rate. Further ones are refused until a bucket has drained.
 const ADDRESSES_MAX: usize = 50_000;
-/// Concurrent uploads per node. Each holds a picture in memory.
+/// Concurrent uploads per node. Each holds an image in memory.
 const UPLOADS_MAX: usize = 16;
-/// The same per address, so that one slow sender cannot lock the others out.
+/// Concurrent uploads per address, so that one slow sender cannot lock the others out.
 const UPLOADS_PER_ADDRESS: usize = 4;
 
 /// A limit, which is also the permitted burst.
@@ -41,10 +41,10 @@ pub struct ChatLimits {
     rates: Mutex<HashMap<Rate, Buckets<IpAddr>>>,
 }
 
-/// One connection, until dropped.
+/// A connection slot; released on drop.
 pub struct ChatPermit(Connections, IpAddr);
 
-/// One upload, until dropped.
+/// An upload slot; released on drop.
 pub struct UploadPermit<'a>(&'a ChatLimits, InteractionId);
 
 impl ChatLimits {
@@ -66,7 +66,7 @@ impl ChatLimits {
         Ok(ChatPermit(Arc::clone(&self.connections), source))
     }
 
-    /// Admits an upload. A chat has one at a time, so that parallel requests cannot exceed its number of pictures.
+    /// Admits an upload. A chat may have only one at a time, so that parallel requests cannot exceed its image limit.
     ///
     /// # Errors
     /// The chat, the address or the node has too many.
@@ -80,10 +80,10 @@ impl ChatLimits {
         Ok(UploadPermit(self, chat))
     }
 
-    /// Counts one use.
+    /// Counts one request against a rate limit.
     ///
     /// # Errors
-    /// The rate is exceeded.
+    /// The limit is exceeded.
     pub fn count(&self, address: IpAddr, rate: Rate) -> Result<(), OperatorError> {
         let (limit, seconds, unit) = match rate {
             Rate::Requests(limit) => (limit, 60, "messages per minute"),

@@ -39,13 +39,13 @@ pub async fn receive(context: &NodeContext, message: InboundMessage) -> Result<C
     propose(context, Change::Receive(message)).await
 }
 
-/// Queues an outbound message that answers nothing.
+/// Queues an outbound message that is not a reply.
 pub async fn start(context: &NodeContext, message: OutboundMessage) -> Result<ConversationReply, ApiError> {
     require_room(context)?;
     propose(context, Change::Start(message)).await
 }
 
-/// Operates on a conversation. An `agent` must hold it.
+/// Applies an action to a conversation. If `agent` is given, it must be the assignee.
 pub async fn act(
     context: &NodeContext,
     id: InteractionId,
@@ -76,17 +76,17 @@ pub async fn download(context: &NodeContext, id: AttachmentId) -> Result<Vec<u8>
     context.attachments.read(id).await?.ok_or_else(|| ApiError::not_found(format!("attachment {id}")))
 }
 
-/// The committed position of an account's connector.
+/// The committed cursor of an account's connector.
 pub fn cursor(context: &NodeContext, account: &AccountId) -> Option<String> {
     account_row(context, account)?.cursor
 }
 
-/// True if a restore has moved that position back since it was last committed.
+/// True if a restore has rewound the connector's cursor since it was last committed.
 pub fn is_rewound(context: &NodeContext, account: &AccountId) -> bool {
     account_row(context, account).is_some_and(|row| row.is_rewound)
 }
 
-/// Commits that position without a message.
+/// Commits the connector's cursor without a message.
 pub async fn set_cursor(context: &NodeContext, account: &AccountId, cursor: String) -> Result<(), ApiError> {
     propose(context, Change::Cursor(account.clone(), cursor)).await.map(drop)
 }
@@ -96,7 +96,7 @@ pub fn mail_import(context: &NodeContext, account: &AccountId) -> Option<MailImp
     account_row(context, account)?.mail_import
 }
 
-/// Commits the next revision of that state.
+/// Commits the next revision of a mailbox's import state.
 pub async fn set_mail_import(context: &NodeContext, account: &AccountId, import: MailImport) -> Result<(), ApiError> {
     propose(context, Change::MailImport(account.clone(), Box::new(import))).await.map(drop)
 }
@@ -193,7 +193,7 @@ fn require_room(context: &NodeContext) -> Result<(), ApiError> {
     Err(ApiError::new(code::DISK_FULL, "the disks are nearly full, so new messages are rejected", next))
 }
 
-/// Commits a change that has no function of its own.
+/// Commits any conversation change; prefer the dedicated functions above.
 pub async fn propose(context: &NodeContext, change: Change) -> Result<ConversationReply, ApiError> {
     change.check().map_err(too_large)?;
     if !context.state.read().has_level(2) {

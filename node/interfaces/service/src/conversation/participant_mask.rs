@@ -1,4 +1,4 @@
-//! Masks the participants of an e-mail conversation in its text, where quotations and forwards name them.
+//! Masks the participants of an e-mail conversation in message bodies, where quoted and forwarded text names them.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -14,7 +14,7 @@ use strowger_state::crm::participant::address_spans;
 pub struct ParticipantMask {
     /// In lower case.
     addresses: BTreeSet<String>,
-    /// Each with its address. Longest first, since one may contain another.
+    /// Display names, each with its address. Longest first, since one may contain another.
     names: Vec<(String, String)>,
 }
 

@@ -45,7 +45,7 @@ enum Hint {
 #[derive(Serialize, Deserialize)]
 pub struct Page {
     pub url: String,
-    /// A repeat only informs nodes that know no page, so that two tabs do not alternate.
+    /// A repeated report applies only on nodes that have no page yet, so that two tabs do not alternate.
     pub is_repeat: bool,
 }
 
@@ -147,13 +147,13 @@ pub fn set_typing(context: &NodeContext, id: InteractionId, side: Side, is_typin
     }
 }
 
-/// Handles a message of another node. False if it is not about presence.
+/// Handles a message from another node. Returns false if it is not a presence message.
 pub fn receive(context: &NodeContext, body: &[u8]) -> bool {
     let hints: Option<Vec<Hint>> = body.strip_prefix(&[TAG]).and_then(|body| encoding::decode(body).ok());
     hints.map(|hints| accept(context, hints)).is_some()
 }
 
-/// Publishes this node's batches and expires hints, for ever.
+/// Publishes this node's batches and expires hints. Never returns.
 pub async fn run(context: Arc<NodeContext>) {
     let presence = &context.presence;
     loop {

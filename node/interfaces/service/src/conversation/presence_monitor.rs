@@ -15,9 +15,9 @@ use super::presence::{INTERVAL, Presence, live_nodes};
 use crate::cluster::quorum::is_active_leader;
 use crate::{NodeContext, tenant};
 
-/// A visitor's socket has a heartbeat every 5 s. The rest covers a reload, or loading the next page.
+/// A visitor's socket sends a heartbeat every 5 s. The margin covers a reload or page navigation.
 pub const VISITOR_TTL: Duration = Duration::from_secs(12);
-/// The same for an agent's event stream or long poll.
+/// The heartbeat TTL of an agent's event stream or long poll.
 pub const STREAM_TTL: Duration = Duration::from_secs(15);
 /// The longest interval between an API client's plain polls.
 pub const POLL_TTL: Duration = Duration::from_secs(30);
@@ -25,10 +25,11 @@ pub const POLL_TTL: Duration = Duration::from_secs(30);
 const TRANSIT: Duration = Duration::from_secs(3);
 /// The time for the clients of a silent node to notice, back off and reconnect.
 const FAILOVER_GRACE: Duration = Duration::from_secs(30);
-/// The next round repeats a change that has timed out.
+/// A change that times out is retried in the next round.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Reports that a client follows an agent's inbox. A new connection is committed first, so the client sees its offers.
+/// Reports that a client is subscribed to an agent's inbox. A new connection is committed first, so the client sees its
+/// offers.
 pub async fn report_inbox(context: &NodeContext, agent: &AgentId, ttl: Duration) {
     let is_connected = {
         let state = context.state.read();
@@ -45,7 +46,7 @@ pub async fn report_inbox(context: &NodeContext, agent: &AgentId, ttl: Duration)
     }
 }
 
-/// Commits the changes of presence while this node leads, for ever.
+/// Commits presence changes while this node is the leader. Never returns.
 pub async fn run(context: Arc<NodeContext>) {
     let mut monitor = Monitor::default();
     loop {
@@ -65,7 +66,7 @@ pub async fn run(context: Arc<NodeContext>) {
     }
 }
 
-/// Commits as the node, since presence is nobody's action. True on success.
+/// Commits as the node, since a presence change has no author. Returns true on success.
 async fn commit(context: &NodeContext, changes: Vec<(Participant, bool)>) -> bool {
     let Some(tenant) = tenant(&context.state.read()) else {
         return false;
@@ -83,7 +84,7 @@ async fn commit(context: &NodeContext, changes: Vec<(Participant, bool)>) -> boo
 struct Monitor {
     /// The live nodes of the last round; empty on a new leader.
     nodes: Vec<(u64, u64)>,
-    /// Since when each connected participant has lacked a heartbeat.
+    /// When each connected participant's heartbeat was first found missing.
     silent: BTreeMap<Participant, Instant>,
 }
 

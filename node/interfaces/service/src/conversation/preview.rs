@@ -1,4 +1,4 @@
-//! Which attachments can be shown in place. Only raster images qualify: SVG, HTML and PDF can run scripts.
+//! Decides which attachments can be shown inline. Only raster images qualify: SVG, HTML and PDF can run scripts.
 
 const RASTER_TYPES: [&str; 6] = ["image/bmp", "image/gif", "image/jpeg", "image/jpg", "image/png", "image/webp"];
 
@@ -14,7 +14,7 @@ pub fn image_type(bytes: &[u8]) -> Option<&'static str> {
     })
 }
 
-/// The claimed media type, unless the content is a raster image or only pretends to be one.
+/// The claimed media type, unless the content is a raster image or is falsely labelled as one.
 pub fn sniffed_type<'a>(claimed: &'a str, bytes: &[u8]) -> &'a str {
     match image_type(bytes) {
         Some(actual) => actual,

@@ -35,7 +35,7 @@ impl Subscriptions {
         }
     }
 
-    /// Forwards wake-ups for ever.
+    /// Forwards wake-ups to subscribers. Never returns.
     pub async fn dispatch(self, mut reader: WakeReader) {
         loop {
             let wakes = reader.next().await;

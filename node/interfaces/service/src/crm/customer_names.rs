@@ -1,7 +1,7 @@
-//! Names of customers beside calls, agents and alarms: the state has only ids, and people do not know those.
+//! Adds customer names to calls, agents and alarms, since the state holds only ids.
 //!
-//! Readers, client companies and roles from whom the site hides names get none, nor those that came with a call. The
-//! log has none either: alarms get theirs here, and not where they are found.
+//! The reader role, clients and roles with name masking see neither these nor caller ID names. Names are also kept out
+//! of the log, so alarms get theirs here rather than where they are raised.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,12 +23,12 @@ struct Known {
     tier: Option<String>,
 }
 
-/// The names that the bearer may see besides those of customers.
+/// Which caller ID names the principal may see.
 enum Others {
     All,
-    /// Those that the site gives to its extensions.
+    /// Only the configured names of the site's extensions.
     OfHouse(Arc<Site>),
-    /// None: a client company does not know everybody who works for it.
+    /// None, since a client must not learn the names of all staff.
     Nobody,
 }
 
@@ -44,10 +44,10 @@ fn read(rows: &dyn RowsRead, tenant: &TenantId, id: api::CustomerId) -> Option<(
 }
 
 impl CustomerNames {
-    /// Reads the names of customers, unless the bearer may not see them.
+    /// Reads the customers' names, unless the principal may not see them.
     ///
     /// # Errors
-    /// If the request carries no token.
+    /// The request has no token.
     pub async fn read(context: &NodeContext, mut ids: Vec<api::CustomerId>) -> Result<Self, ApiError> {
         let bearer = Principal::current()?;
         let site = context.site().ok();
@@ -74,8 +74,7 @@ impl CustomerNames {
         Ok(Self { known, others })
     }
 
-    /// The name to show for somebody with this number: that of the customer, or else the one that is there. And the tier
-    /// of the customer.
+    /// The display name and tier of a party: the customer's, or else the caller ID name if it is visible.
     pub fn name_and_tier(
         &self,
         customer: Option<&api::CustomerId>,
@@ -96,7 +95,7 @@ impl CustomerNames {
     }
 }
 
-/// Names the parties of agents.
+/// Fills in the name of each agent's remote party.
 pub async fn name_agents(context: &NodeContext, agents: &mut [api::Agent]) -> Result<(), ApiError> {
     let with = agents.iter().filter_map(|agent| agent.with.as_ref());
     let ids = with.filter_map(|one| one.customer.clone()).collect();
@@ -108,7 +107,7 @@ pub async fn name_agents(context: &NodeContext, agents: &mut [api::Agent]) -> Re
     Ok(())
 }
 
-/// Names the parties of live calls.
+/// Fills in the party names of live calls.
 pub async fn name_calls(context: &NodeContext, calls: &mut [api::Call]) -> Result<(), ApiError> {
     let ids = calls.iter().filter_map(|call| call.customer.clone());
     let people = CustomerNames::read(context, ids.collect()).await?;
@@ -130,7 +129,7 @@ pub async fn name_calls(context: &NodeContext, calls: &mut [api::Call]) -> Resul
     Ok(())
 }
 
-/// Names the callers in VIP alarms, and masks help requests.
+/// Fills in the caller names of VIP alarms, and masks help requests.
 pub async fn name_alarms(context: &NodeContext, alarms: &mut [api::Alarm]) -> Result<(), ApiError> {
     if Principal::current()?.hides_customers() {
         let help = alarms.iter_mut().filter(|one| one.code == code::AGENT_HELP);
@@ -189,7 +188,7 @@ mod tests {
         ] {
             let known = BTreeMap::new();
             let people = CustomerNames { known, others };
-            // Anybody can claim the number of an extension.
+            // An extension's number can be spoofed.
             let told = ["Lisa", "Ann"].map(|name| {
                 let (name, _) = people.name_and_tier(None, ("1001", Some(name.to_owned())));
                 name.is_some()

@@ -1,6 +1,6 @@
-//! Customers as they are read from rows, and as people and tables write them.
+//! Reads customers from rows, and parses customer input from users and imports.
 //!
-//! Numbers and the values of fields are normalised here, before they are proposed.
+//! Phone numbers and field values are normalised here, before they are proposed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -37,7 +37,7 @@ pub fn tenant_and_site(context: &NodeContext) -> Result<(TenantId, Arc<Site>), A
     context.site().map(|site| (site.tenant.clone(), site))
 }
 
-/// Reads rows on a thread that may block, so that other requests do not wait.
+/// Reads rows on a blocking thread, so that other requests are not delayed.
 pub async fn read_blocking<T: Send + 'static>(
     context: &NodeContext,
     read: impl FnOnce(&dyn RowsRead) -> T + Send + 'static,
@@ -53,7 +53,7 @@ pub async fn read_blocking<T: Send + 'static>(
     })
 }
 
-/// A number to look up. Unlike one to store, it may be impossible, since such numbers may have been stored before.
+/// Parses a number for a lookup. Invalid numbers are accepted here, since some may already be stored.
 pub fn parse_number(numbering: &Numbering, text: &str) -> Result<E164, String> {
     let canonical = text.parse::<E164>().ok().filter(|number| number.to_string() == text);
     canonical
@@ -61,7 +61,7 @@ pub fn parse_number(numbering: &Numbering, text: &str) -> Result<E164, String> {
         .or_else(|why| numbering::e164(numbering, text).ok_or(why))
 }
 
-/// The client company with this name, unless none is meant. One that has left the site stays where it was.
+/// Resolves an optional client name. A client that was removed from the site remains valid where it is already set.
 pub fn resolve_client(
     site: &Site,
     name: Option<String>,
@@ -79,7 +79,7 @@ pub fn resolve_client(
     Err(format!("unknown client {name}{meant}"))
 }
 
-/// A text without blanks around it, unless it is empty.
+/// Trims a string; `None` if the result is empty.
 pub fn non_blank(text: Option<String>) -> Option<String> {
     let text = text.map(|text| text.trim().to_owned());
     text.filter(|text| !text.is_empty())
@@ -92,17 +92,17 @@ pub fn invalid_body(what: String) -> ApiError {
 /// A customer's profile as received, before it is normalised.
 pub struct CustomerInput {
     pub name: String,
-    /// How the customer is served; by rule if none is written.
+    /// The service tier; assigned by rule if unset.
     pub tier: Option<String>,
     pub tags: Vec<String>,
     pub fields: BTreeMap<String, String>,
-    /// Telephone numbers, as written.
+    /// Phone numbers, as entered.
     pub numbers: Vec<String>,
     pub owner: Option<String>,
     pub client: Option<String>,
 }
 
-/// The profile in the form in which it is kept. `before` is the one that it replaces.
+/// Normalises a profile for storage. `before` is the profile that it replaces.
 pub fn normalise_profile(
     site: &Site,
     id: CustomerId,
@@ -112,10 +112,10 @@ pub fn normalise_profile(
     let mut numbers: Vec<E164> = Vec::new();
     for text in written.numbers.iter().filter(|text| !text.trim().is_empty()) {
         if numbers.len() > core_limits::CUSTOMER_NUMBERS {
-            // These are too many already, and a row may have thousands.
+            // Already over the limit; a row may have thousands more.
             break;
         }
-        // An impossible number that is already stored does not prevent other edits.
+        // An invalid number that is already stored does not prevent other edits.
         let stored = || before?.numbers.iter().copied().find(|number| number.to_string() == *text);
         let number = phone::parse(&site.numbering, text).or_else(|why| stored().ok_or(why))?;
         if !numbers.contains(&number) {
@@ -140,10 +140,10 @@ pub fn normalise_profile(
     Ok(profile)
 }
 
-/// Proposes a change of customers, records or cases.
+/// Proposes a change to customers, records or cases.
 ///
 /// # Errors
-/// The state refuses it, or nobody can say what became of it.
+/// The state machine rejects it, or its outcome is unknown.
 pub async fn propose(context: &NodeContext, id: Option<String>, change: CrmChange) -> Result<Reply, ApiError> {
     let id = id.unwrap_or_default();
     if id.chars().count() > WORDS_MAX {
@@ -154,16 +154,16 @@ pub async fn propose(context: &NodeContext, id: Option<String>, change: CrmChang
     commit(context, &command, limits::COMMIT_DEADLINE).await
 }
 
-/// The customer in a row of a table.
+/// Builds a normalised profile from an import row.
 pub fn profile_from_line(site: &Site, row: api::CustomerLine) -> Result<Profile, String> {
     let (id, written) = input_from_line(row)?;
     normalise_profile(site, id, written, None)
 }
 
-/// A row of a table: the customer it is about, and what it says.
+/// Splits an import row into the customer id and the input.
 ///
 /// # Errors
-/// It has no id.
+/// The row has no id.
 pub fn input_from_line(row: api::CustomerLine) -> Result<(CustomerId, CustomerInput), String> {
     let id = row.id.trim();
     if id.is_empty() {
@@ -182,7 +182,7 @@ pub fn input_from_line(row: api::CustomerLine) -> Result<(CustomerId, CustomerIn
     Ok((id, written))
 }
 
-/// The customer with this id, or the only one with this telephone number. Somebody who was merged is the other one now.
+/// Resolves a customer id, or a phone number or e-mail address that belongs to exactly one customer. Follows merges.
 pub fn resolve_customer(rows: &dyn RowsRead, site: &Site, text: &str) -> Result<CustomerId, String> {
     let id = CustomerId::from(text);
     if read_customer(rows, &site.tenant, &id).is_some() {

@@ -1,8 +1,8 @@
-//! Turns the values of fields, as people write them, into the form in which they are kept: numbers with a comma or a
-//! point, dates in the order of the country, yes and no in several languages.
+//! Normalises user-entered field values for storage: decimal commas or points, locale-specific dates, and yes/no in
+//! several languages.
 //!
-//! This happens before a command is proposed, so that the state machine sees only the result. The form itself is
-//! checked by [`FieldType::parse`]. Pure functions of the site.
+//! This happens before a command is proposed, so the state machine sees only the result. [`FieldType::parse`] validates
+//! the canonical form. These are pure functions of the site.
 
 use std::collections::BTreeMap;
 
@@ -13,11 +13,11 @@ use strowger_model::crm::{FieldSpec, FieldType};
 use strowger_model::site::Site;
 use strowger_platform::masking::Mask;
 
-/// Letters of a wrong value that are told.
+/// Maximum characters of an invalid value quoted in an error.
 const TOLD: usize = 40;
 
-/// The texts of a customer or record as they are kept. Those that are as `before` stay, even if the site has given
-/// their field another form since. Declared fields that are empty are left out.
+/// Normalises the fields of a customer or record. Values equal to `before` are preserved, even if the field's type has
+/// changed since. Empty declared fields are dropped.
 pub fn normalise_fields(
     site: &Site,
     fields: &[FieldSpec],
@@ -43,7 +43,7 @@ pub fn normalise_fields(
     Ok(kept)
 }
 
-/// A value in the form in which it is kept.
+/// Converts a value to its canonical form.
 pub fn normalise_value(site: &Site, form: &FieldType, text: &str) -> Result<String, String> {
     let text = text.trim();
     let kept = match form {

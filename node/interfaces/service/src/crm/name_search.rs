@@ -30,8 +30,8 @@ static VARIANTS: LazyLock<BTreeMap<char, Vec<char>>> = LazyLock::new(|| {
     variants
 });
 
-/// Customers with a word in their name that starts with `beginning`, in index order. `after` is the
-/// last customer of the previous page.
+/// Customers with a word in their name that starts with `query`, in index order. `after` is the last customer of the
+/// previous page.
 pub fn by_name(
     rows: &dyn RowsRead,
     tenant: &TenantId,

@@ -1,7 +1,7 @@
-//! Customers by a name as people type it: with its words in any order, and with umlauts in any spelling.
+//! Customer search that tolerates any word order and any spelling of umlauts.
 //!
-//! The index has names as they are written, from each of their words on. So it is asked for each spelling of one word, and
-//! the other words are compared with the names found.
+//! The index holds each name verbatim, once from each word onwards. It is therefore queried for each spelling of one
+//! word, and the results are filtered by the other words.
 
 use strowger_model::crm::Customer;
 use strowger_model::ids::TenantId;
@@ -12,10 +12,10 @@ use crate::limits;
 
 /// Letters, and their spellings on keyboards that lack them.
 const SPELLINGS: [(&str, &[&str]); 4] = [("ä", &["ae", "a"]), ("ö", &["oe", "o"]), ("ü", &["ue", "u"]), ("ß", &["ss"])];
-/// Spellings of a word that are looked for; further ones are left out.
+/// Maximum number of spellings searched per word.
 const SPELLINGS_MAX: usize = 16;
 
-/// Customers whose names fit a text, those first in which it stands as typed. Some may be there twice.
+/// Customers whose names match `text`, verbatim matches first. May contain duplicates.
 pub fn by_words(rows: &dyn RowsRead, tenant: &TenantId, text: &str, limit: usize) -> Vec<Customer> {
     let text = &to_nfc(text);
     let mut found = by_name(rows, tenant, text, None, limit);
@@ -43,7 +43,7 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
     words.filter(|word| !word.is_empty())
 }
 
-/// A word, and the same with one umlaut written otherwise.
+/// The word, plus each variant with one umlaut respelled.
 fn spellings(word: &str) -> Vec<String> {
     let word = word.to_lowercase();
     let mut all = vec![word.clone()];
@@ -60,7 +60,7 @@ fn spellings(word: &str) -> Vec<String> {
     all
 }
 
-/// A text in small letters, with each umlaut in its shortest spelling.
+/// Lower-cases a string and reduces each umlaut to its shortest spelling.
 fn plain(text: &str) -> String {
     let mut text = to_nfc(text).to_lowercase();
     for (letter, others) in SPELLINGS {
@@ -72,7 +72,7 @@ fn plain(text: &str) -> String {
     text
 }
 
-/// True if each word of a text begins a word of the name.
+/// True if every word of `text` is a prefix of a word in the name.
 pub(super) fn fits(name: &str, text: &str) -> bool {
     let (name, text) = (plain(name), plain(text));
     words(&text).all(|word| words(&name).any(|own| own.starts_with(word)))

@@ -1,7 +1,7 @@
-//! The city of a number, by its area code. Mobile numbers have none.
+//! Maps area codes to cities. Mobile numbers have none.
 //!
-//! The exchange knows the area codes of the large cities of China and Germany; a site adds its own. Codes
-//! of a region belong to its largest city.
+//! The large cities of China and Germany are built in; a site can add its own. A regional code maps to the region's
+//! largest city.
 
 use strowger_model::number::E164;
 use strowger_model::site::DesktopSpec;
@@ -10,13 +10,13 @@ use strowger_model::site::DesktopSpec;
 pub fn city_of(site: &DesktopSpec, number: E164) -> Option<String> {
     let number = number.to_string();
     let digits = number.trim_start_matches('+');
-    // The longest beginning counts.
+    // The longest prefix wins.
     let mut beginnings = (1..=digits.len()).rev().filter_map(|end| digits.get(..end));
     let own = beginnings.clone().find_map(|beginning| site.cities.get(beginning));
     own.cloned().or_else(|| beginnings.find_map(known).map(str::to_owned))
 }
 
-/// The city with this area code, written with the country code.
+/// The built-in city for an area code that includes the country code.
 fn known(code: &str) -> Option<&'static str> {
     let (area, cities) = match code.split_at_checked(2)? {
         ("86", area) => (area, CHINA),
@@ -27,7 +27,7 @@ fn known(code: &str) -> Option<&'static str> {
     found.map(|(_, city)| *city)
 }
 
-/// Municipalities, capitals of provinces, and other large cities.
+/// Municipalities, provincial capitals and other large cities.
 #[rustfmt::skip]
 const CHINA: &[(&str, &str)] = &[
     ("10", "北京"), ("20", "广州"), ("21", "上海"), ("22", "天津"), ("23", "重庆"), ("24", "沈阳"),
@@ -43,7 +43,7 @@ const CHINA: &[(&str, &str)] = &[
     ("898", "海口"), ("931", "兰州"), ("951", "银川"), ("971", "西宁"), ("991", "乌鲁木齐"),
 ];
 
-/// The hundred largest cities, as far as they have a code of their own, and some more.
+/// The hundred largest cities that have their own area code, plus a few more.
 #[rustfmt::skip]
 const GERMANY: &[(&str, &str)] = &[
     ("30", "Berlin"), ("40", "Hamburg"), ("69", "Frankfurt am Main"), ("89", "München"), ("201", "Essen"),

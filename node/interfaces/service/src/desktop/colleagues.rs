@@ -11,7 +11,7 @@ use strowger_state::State;
 use crate::view::acd::agent_name;
 use crate::view::desktop::party_label;
 
-/// The consult in which `own` takes part; `None` for the party on hold.
+/// The consultation in which `agent_leg` takes part; `None` for the party on hold.
 pub fn consult(state: &State, site: &Site, call: &CallRow, own: &LegRow) -> Option<api::DeskConsult> {
     let asking = call.consulting_leg().filter(|leg| !call.is_dialling_consult(*leg))?;
     call.caller().filter(|held| held.id != own.id)?;
@@ -25,7 +25,7 @@ pub fn consult(state: &State, site: &Site, call: &CallRow, own: &LegRow) -> Opti
     })
 }
 
-/// The colleague who transferred the call to `own`.
+/// The colleague who transferred the call to `agent_leg`.
 pub fn transferred_by(state: &State, site: &Site, call: &CallRow, own: &LegRow) -> Option<String> {
     call.caller().filter(|first| first.id != own.id && call.consulting_leg().is_none())?;
     let transfer = call.last_effective_transfer().filter(|last| last.leg != own.id)?;

@@ -52,7 +52,7 @@ pub fn search(
     DeskDirectory { entries, total }
 }
 
-/// A text without case and accents.
+/// Folds case and strips accents.
 fn folded(text: &str) -> String {
     if text.is_ascii() {
         return text.to_ascii_lowercase();
@@ -113,7 +113,7 @@ fn presence(state: &State, site: &Site, number: &Extension, agent: Option<&Agent
     }
 }
 
-/// The number of Ready agents in each queue, including lent ones.
+/// The number of Ready agents in each queue, including temporarily assigned ones.
 fn ready_agents<'s>(state: &'s State, site: &'s Site) -> BTreeMap<&'s QueueName, u64> {
     let ready = state
         .agents

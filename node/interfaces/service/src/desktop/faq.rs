@@ -1,42 +1,40 @@
-//! Finds answers to usual questions. Words are compared by their letters; writing without blanks between the
-//! words, such as Chinese, by pairs of characters.
+//! FAQ search. Text is tokenised into words, and scripts without word spacing, such as Chinese, into character bigrams.
 //!
-//! A site may have ten thousand answers. So all words that stand in them are sorted once, with the answers in which each
-//! stands, and a search looks at nothing else. An index belongs to one version of the questions and never changes.
+//! A site may have ten thousand entries, so searches use only an inverted index. An index is immutable and belongs to
+//! one version of the FAQ.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 
 use strowger_model::site::FaqEntry;
 
-/// Parts of a question that are looked for; further ones are left out, so that a long text costs no more.
+/// Maximum number of query terms, which bounds the cost of a long query.
 const PARTS_MAX: usize = 32;
 
-/// Letters of a word that are looked at; further ones are left out.
+/// Longer words are truncated to this many characters.
 const LETTERS_MAX: usize = 64;
 
-/// Shorter parts of a question are found as whole words only: within others they stand everywhere.
+/// Shorter terms match only whole words, since as substrings they would match almost everything.
 const WITHIN_MIN: usize = 3;
 
-/// How much a part counts that is found in the keywords, the question, or only the answer.
+/// The weight of a match in the keywords, the question and the answer.
 const WEIGHTS: [u8; 3] = [6, 4, 1];
 
-/// An answer in which a word stands: its place in the list, and how much the word counts there.
+/// The index of an entry that contains a word, and the word's weight there.
 type Place = (u32, u8);
 
-/// Usual questions in the order of the site, ready to be searched.
+/// A searchable FAQ, with its entries in site order.
 #[derive(Debug, Default)]
 pub struct FaqIndex {
     entries: Vec<FaqEntry>,
-    /// The words in the order of their letters, each with the answers in which it stands.
+    /// The inverted index: sorted words, each with its postings.
     words: Vec<(String, Vec<Place>)>,
-    /// The ends of words, in the order of their letters: the place of the word, and the byte where the end begins. They
-    /// find what stands within a word.
+    /// A suffix array for substring matches: the word's index and the suffix's byte offset, sorted by suffix.
     ends: Vec<(u32, u32)>,
 }
 
 impl FaqIndex {
-    /// Sorts the words of these entries. That takes a moment for thousands of them.
+    /// Builds the index, which takes noticeable time for thousands of entries.
     pub fn new(entries: Vec<FaqEntry>) -> Self {
         let mut words: HashMap<String, Vec<Place>> = HashMap::new();
         for (place, entry) in (0..).zip(&entries) {
@@ -45,7 +43,7 @@ impl FaqIndex {
             for (text, weight) in texts.into_iter().zip(WEIGHTS) {
                 for word in words_of(text) {
                     let places = words.entry(word).or_default();
-                    // The most important text comes first.
+                    // Fields are visited by descending weight, so the first posting is the best.
                     if places.last().is_none_or(|(last, _)| *last != place) {
                         places.push((place, weight));
                     }
@@ -66,7 +64,7 @@ impl FaqIndex {
         index
     }
 
-    /// All of them, in the order of the site.
+    /// All entries, in site order.
     pub fn entries(&self) -> &[FaqEntry] {
         &self.entries
     }
@@ -78,7 +76,7 @@ impl FaqIndex {
         word.and_then(|(word, _)| word.get(from..)).unwrap_or_default()
     }
 
-    /// The entries that answer a question, best first. Without a question, the first ones of the site.
+    /// The entries that match a question, best first. An empty query returns the first entries.
     pub fn find(&self, question: &str, limit: usize) -> Vec<&FaqEntry> {
         let parts = parts(question);
         if parts.is_empty() {
@@ -99,12 +97,12 @@ impl FaqIndex {
         }
         let found = scores.into_iter().zip(&self.entries);
         let mut found: Vec<(u32, &FaqEntry)> = found.filter(|(score, _)| *score > 0).collect();
-        // Stable: of equally good ones the first in the site comes first.
+        // The sort is stable, so ties keep site order.
         found.sort_by_key(|(score, _)| Reverse(*score));
         found.into_iter().take(limit).map(|(_, entry)| entry).collect()
     }
 
-    /// The places of a part of a question, some of them several times.
+    /// The postings of a query term, possibly with duplicates.
     fn places<'i>(&'i self, part: &'i str) -> Box<dyn Iterator<Item = &'i Place> + 'i> {
         let from = self.words.partition_point(|(word, _)| word.as_str() < part);
         let words = self.words.iter().skip(from);
@@ -124,7 +122,7 @@ impl FaqIndex {
     }
 }
 
-/// The pieces of a text that are written in one way, in small letters: words, or writing without blanks.
+/// Lower-cases a text and splits it into words and CJK runs.
 fn pieces(text: &str) -> Vec<Vec<char>> {
     let text = text.to_lowercase();
     let mut pieces = Vec::new();
@@ -137,8 +135,8 @@ fn pieces(text: &str) -> Vec<Vec<char>> {
     pieces
 }
 
-/// The words of a text under which it is found. Of writing without blanks, those are all pairs of characters, and the last
-/// character: with that, each of them begins a word.
+/// The tokens under which a text is indexed. A CJK run yields all its bigrams plus its last character, so that every
+/// character starts a token.
 fn words_of(text: &str) -> Vec<String> {
     let mut words = Vec::new();
     for piece in pieces(text) {
@@ -152,7 +150,7 @@ fn words_of(text: &str) -> Vec<String> {
     words
 }
 
-/// The parts of a question that are looked for: words, and pairs of characters of writing without blanks.
+/// The distinct terms of a query: words and CJK bigrams.
 fn parts(text: &str) -> Vec<String> {
     let mut parts: Vec<String> = Vec::new();
     for piece in pieces(text) {
@@ -169,7 +167,7 @@ fn parts(text: &str) -> Vec<String> {
     parts
 }
 
-/// True for characters that are written without blanks between words: Chinese and Japanese ones.
+/// True for Chinese and Japanese characters, which are written without word spacing.
 fn is_dense(letter: char) -> bool {
     matches!(letter, '\u{3040}'..='\u{30ff}' | '\u{3400}'..='\u{9fff}' | '\u{f900}'..='\u{faff}'
         | '\u{20000}'..='\u{3ffff}')

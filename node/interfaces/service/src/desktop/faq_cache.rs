@@ -1,4 +1,4 @@
-//! The usual questions of the site, ready to be searched.
+//! Caches the site's FAQ index.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use strowger_platform::blobs::BlobStore;
 
 use super::faq::FaqIndex;
 
-/// The usual questions of the site that was looked at last. Their words are sorted once.
+/// The index of the most recently used FAQ, so that it is built only once.
 #[derive(Default)]
 pub struct FaqCache {
     last: parking_lot::Mutex<Option<(Arc<Site>, Arc<FaqIndex>)>>,
@@ -16,7 +16,7 @@ pub struct FaqCache {
 }
 
 impl FaqCache {
-    /// Those of a site; `None` if their file is not on this node. Blocks while it reads them for the first time.
+    /// The site's FAQ index; `None` if the FAQ file is not on this node. Blocks while building it.
     pub fn index_for(&self, site: &Arc<Site>, store: &BlobStore) -> Option<Arc<FaqIndex>> {
         let mut last = self.last.lock();
         let own = &site.workplace;

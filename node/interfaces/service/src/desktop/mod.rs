@@ -1,5 +1,4 @@
-//! Things that an agent's screen shows beside the call: the city of a number, the page of another program,
-//! and answers to usual questions.
+//! Data that the agent desktop shows alongside a call: the caller's city, embedded pages and FAQ answers.
 //!
 //! Pure functions of the site: no state, no IO.
 

@@ -1,8 +1,8 @@
-//! Notes on calls, and drafts of cases, as agents type them.
+//! Debounces call notes and case drafts as agents type them.
 //!
-//! A screen may send the whole text with each key. The first text is written at once, and then one each time
-//! [`limits::NOTE_EVERY`] has passed: a text that is followed by a later one meanwhile is answered, and not
-//! written. So at most one request for a call waits, and typing does not fill the log of all nodes.
+//! A desktop may send the whole text on every keystroke. The first version is committed immediately, then at most one
+//! per [`limits::NOTE_DEBOUNCE`]; a version that is superseded meanwhile is acknowledged but not committed. So at most
+//! one request per call is pending, and typing does not flood the replicated log.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,24 +22,24 @@ use crate::security::principal::{Principal, spawn_with_principal};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DraftKind {
     Note,
-    /// The case, or the next call.
+    /// A draft of the case or of the next call.
     Draft,
 }
 
-/// The texts that are typed now, by call and by the name of the token.
+/// The drafts being typed, by call, kind and token name.
 #[derive(Default)]
 pub struct DraftDebouncer(Mutex<BTreeMap<(CallId, DraftKind, String), Arc<Slot>>>);
 
 #[derive(Default)]
 struct Slot {
-    /// The number of the text that came last.
+    /// The sequence number of the latest version.
     newest: watch::Sender<u64>,
-    /// When a text was written last. Held while one is being written.
+    /// The time of the last commit. Locked while one is in progress.
     turn: tokio::sync::Mutex<Option<Instant>>,
 }
 
 impl DraftDebouncer {
-    /// The slot of the present bearer for a text about a call.
+    /// The current principal's slot for one draft of a call.
     fn slot(&self, (call, typed): (CallId, DraftKind)) -> Result<Arc<Slot>, ApiError> {
         let place = (call, typed, Principal::current()?.name);
         let mut slots = self.0.lock();
@@ -51,7 +51,7 @@ impl DraftDebouncer {
 }
 
 impl Slot {
-    /// The number of a text that has just come.
+    /// Assigns the next sequence number, which supersedes pending versions.
     fn next(&self) -> u64 {
         let mut number = 0;
         self.newest.send_modify(|newest| {
@@ -61,21 +61,21 @@ impl Slot {
         number
     }
 
-    /// True if a text was written so lately that the next one has to wait.
+    /// True within the debounce interval after a commit.
     fn is_fresh(&self) -> bool {
         let turn = self.turn.try_lock().map(|turn| *turn);
         let last = turn.ok().flatten();
         last.is_some_and(|last| last.elapsed() < limits::NOTE_EVERY)
     }
 
-    /// Waits until a text has come after the one with this number.
+    /// Waits until the version with this sequence number is superseded.
     async fn later_than(&self, number: u64) {
         let mut newest = self.newest.subscribe();
-        // The sender is in this slot, so it does not end before.
+        // The slot owns the sender, so the channel cannot close.
         let _ = newest.wait_for(|newest| *newest > number).await;
     }
 
-    /// Waits until the next text may be written.
+    /// Waits until the next version may be committed.
     async fn wait_turn(&self) -> MutexGuard<'_, Option<Instant>> {
         loop {
             let turn = self.turn.lock().await;
@@ -90,10 +90,10 @@ impl Slot {
     }
 }
 
-/// The text of a note without the letters that a note cannot have.
+/// Strips control characters other than newline and tab.
 ///
 /// # Errors
-/// If it is too long. The note that is there stays.
+/// The note is too long. The stored note is left unchanged.
 pub fn sanitise(text: &str) -> Result<String, ApiError> {
     let is_kept = |letter: &char| !letter.is_control() || matches!(letter, '\n' | '\t');
     let text: String = text.chars().filter(is_kept).collect();
@@ -105,12 +105,12 @@ pub fn sanitise(text: &str) -> Result<String, ApiError> {
     Ok(text)
 }
 
-/// Gives the command that writes a text about a call, unless a later one comes before it may be written.
+/// Commits a draft after the debounce interval, unless a later version supersedes it first.
 pub async fn commit_debounced(reader: &Reader, about: (CallId, DraftKind), command: Command) -> Result<(), ApiError> {
     let slot = reader.context.notes.slot(about)?;
     let number = slot.next();
     let reader = reader.clone();
-    // The text is written even if the page is closed meanwhile.
+    // Spawned, so that the draft is committed even if the page is closed meanwhile.
     let writing = spawn_with_principal(async move {
         let mut turn = tokio::select! {
             biased;
@@ -123,7 +123,7 @@ pub async fn commit_debounced(reader: &Reader, about: (CallId, DraftKind), comma
     writing.await?
 }
 
-/// Gives a command that has the whole of these texts in it. Those that still wait are not written after that.
+/// Commits a command that contains the final version of these drafts, and discards pending versions.
 pub async fn commit_final(
     reader: &Reader,
     (call, texts): (CallId, &[DraftKind]),

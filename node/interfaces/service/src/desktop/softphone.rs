@@ -1,4 +1,4 @@
-//! A phone in the page of an agent: its login, and the addresses at which it signals.
+//! The desktop's WebRTC softphone: its credentials and signalling URLs.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::OnceLock;
@@ -31,7 +31,7 @@ pub struct WebPorts {
 pub struct SoftphonePorts(OnceLock<WebPorts>);
 
 impl SoftphonePorts {
-    /// Sets them, once.
+    /// Sets the ports at start-up.
     pub fn set_ports(&self, ports: WebPorts) {
         // A second call changes nothing.
         let _ = self.0.set(ports);
@@ -43,7 +43,7 @@ impl SoftphonePorts {
     }
 }
 
-/// Where a page signals at a service address. Browsers let a page of this machine do without TLS, and no other.
+/// The WebSocket URL of a service address. Browsers allow plain `ws` only to loopback.
 fn server(address: IpAddr, ports: WebPorts) -> String {
     match address.is_loopback() {
         true => format!("ws://{}", SocketAddr::new(address, ports.ws)),
@@ -86,7 +86,7 @@ impl NodeContext {
         servers
     }
 
-    /// The servers that a client can reach the way it has reached the API.
+    /// The servers that a client can reach by the same path as the API.
     fn servers_for(&self, site: &Site, client: IpAddr, headers: &HeaderMap) -> Vec<String> {
         let host = headers.get(header::HOST).and_then(|host| Authority::try_from(host.as_bytes()).ok());
         let host = host.map(|host| host.host().to_ascii_lowercase()).unwrap_or_default();
@@ -109,8 +109,8 @@ impl NodeContext {
         servers
     }
 
-    /// Where pages signal: the service addresses, in the order of the site. IPv6 addresses that accompany
-    /// others are left out, since the policy of a page cannot name them.
+    /// The signalling URLs of the service addresses, in site order. IPv6 addresses paired with an IPv4 one are omitted,
+    /// since a Content-Security-Policy cannot list them.
     fn internal_servers(&self) -> Vec<String> {
         let state = self.state.read();
         let rows = state.addresses.values().filter(|row| row.address.is_ipv4() || row.lead().is_ipv6());
@@ -143,7 +143,7 @@ pub async fn issue_credentials(
         return Err(ApiError::new(code::REFUSED, what, next));
     };
     let mut servers = context.servers_for(&site, client.ip().to_canonical(), &headers);
-    // Pages begin at different addresses, so that each node has some.
+    // Rotate the list by token, to spread softphones across nodes.
     let first = usize::try_from(token.0).unwrap_or(0) % servers.len().max(1);
     servers.rotate_left(first);
     let phone = api::DeskPhone {

@@ -1,4 +1,4 @@
-//! One run of a handler under an idempotency key. Outside of one, these functions do nothing.
+//! One run of a handler under an idempotency key. Outside such a run, these functions are no-ops.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,7 +19,7 @@ tokio::task_local! {
     pub(super) static ATTEMPT: Arc<Mutex<Attempt>>;
 }
 
-/// What a handler commits with its commands, for the retry that resumes it.
+/// State that a handler commits with its commands, so that a retry can resume it.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Checkpoint {
     pinned: BTreeMap<String, Value>,
@@ -39,7 +39,7 @@ pub(super) struct Attempt {
     pub(super) steps: BTreeSet<u64>,
     /// The state machine rejected the latest command.
     pub(super) is_rejected: bool,
-    /// A command timed out or found no quorum, even if the handler went on.
+    /// A command timed out or found no quorum, even if the handler continued.
     pub(super) is_interrupted: bool,
     /// The log index at which another execution held the key.
     pub(super) superseded_at: Option<u64>,
@@ -72,8 +72,8 @@ fn with_attempt<T>(action: impl FnOnce(&mut Attempt) -> T) -> Option<T> {
     ATTEMPT.try_with(|attempt| action(&mut attempt.lock())).ok()
 }
 
-/// Returns `value`, or in a resumed request the one that it had at first. Use it before the first commit, for a generated
-/// secret or any other choice that a retry would make differently.
+/// Returns `value`, or in a resumed request the value from the first attempt. Call it before the first commit, for a
+/// generated secret or any other choice that a retry would make differently.
 pub fn pinned<T: Serialize + DeserializeOwned>(name: &str, value: T) -> T {
     let first = with_attempt(|attempt| {
         attempt.has_new_checkpoint = true;
@@ -138,10 +138,10 @@ pub(crate) fn record_reply(command: &Command, reply: Option<&Reply>) {
     });
 }
 
-/// Commands with the same name are matched to the journal by their order. Their bytes would not do, since they contain
-/// times, versions and nonces. Where a retry skips the items that are done, the name includes the item.
+/// Commands with the same name are matched to the journal by order. Their bytes are unsuitable, since they contain
+/// times, versions and nonces. Where a retry skips completed items, the name includes the item.
 ///
-/// `None` for a command that every attempt needs for itself.
+/// `None` for a command that every attempt must run itself.
 fn step_name(command: &Command) -> Option<Vec<u8>> {
     let rows = |batch: &ImportBatch| encode(&(batch.offset, batch.count));
     let mut name = match command {

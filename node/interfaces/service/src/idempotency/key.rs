@@ -1,4 +1,4 @@
-//! What derives from an `Idempotency-Key`. The token is an input, so keys are per principal, and a stored row reveals
+//! Values derived from an `Idempotency-Key`. The token is an input, so keys are per principal, and a stored row reveals
 //! neither the request nor the response.
 
 use axum::http::request::Parts;

@@ -34,7 +34,7 @@ use crate::crm::customers::read_blocking;
 use crate::error::ApiError;
 use crate::{NodeContext, limits};
 
-/// For how many ms back the cluster has recorded keys; `None` below feature level 3, where they are ignored.
+/// How far back the cluster has recorded keys, in ms; `None` below feature level 3, where they are ignored.
 pub fn window_ms(context: &NodeContext) -> Option<u64> {
     let now = context.now();
     let state = context.state.read();
@@ -59,7 +59,7 @@ pub struct KeyedWrite<'a> {
     pub is_personal: bool,
     pub head: Parts,
     pub body: Bytes,
-    /// Its handler, or why the principal may no longer call it.
+    /// The handler, or the error if the principal may no longer call it.
     pub handler: Result<Next, OperatorError>,
 }
 
@@ -83,7 +83,7 @@ impl KeyedWrite<'_> {
         Err(outcome_unknown())
     }
 
-    /// The key's row, after a running execution has had a moment to store its response.
+    /// The key's row, after giving a running execution a grace period to store its response.
     async fn settled_row(&self, request: KeyedRequest) -> Result<Option<IdempotencyRow>, ApiError> {
         let until = Instant::now() + limits::IDEMPOTENCY_GRACE;
         loop {
@@ -112,7 +112,7 @@ impl KeyedWrite<'_> {
         self.attempt(row.request, Some(row)).await
     }
 
-    /// Runs the handler. `None` if another attempt got ahead, so that the row must be read again.
+    /// Runs the handler. `None` if another attempt won the race, so that the row must be read again.
     async fn attempt(&self, request: KeyedRequest, row: Option<&IdempotencyRow>) -> Result<Option<Response>, ApiError> {
         let attempt = Arc::new(Mutex::new(Attempt::new(self.key, request, self.is_personal, row)));
         let mut response = match self.handler.clone() {
@@ -148,7 +148,8 @@ impl KeyedWrite<'_> {
         self.unless_superseded(response).await
     }
 
-    /// The handler's checks have seen the request's own change, so their failure is not its result.
+    /// The response to a resumed request. The rerun's checks already see the request's own change, so their failure is
+    /// not the request's result.
     fn resumed_response(&self, row: &IdempotencyRow, rerun: Response) -> Result<Response, ApiError> {
         let checkpoint = self.key.open::<Checkpoint>(row.checkpoint.as_ref());
         match checkpoint.and_then(|checkpoint| checkpoint.response) {
@@ -191,7 +192,8 @@ impl KeyedWrite<'_> {
         }
     }
 
-    /// A handler that committed nothing may have seen the change of a concurrent attempt.
+    /// Returns the response only if the key is still unused: a handler that committed nothing may have seen a
+    /// concurrent attempt's change.
     async fn unless_superseded(&self, response: Response) -> Result<Option<Response>, ApiError> {
         Ok(lookup(self.context, self.key).await?.is_none().then_some(response))
     }

@@ -1,7 +1,7 @@
 //! Commits cluster-wide alarms, so that each emits `alarm.raised` and `alarm.cleared`.
 //!
-//! The leader reports them. Loss of quorum cannot be committed while it lasts, so the node that had it
-//! reports it afterwards.
+//! The leader reports them. Loss of quorum cannot be committed while it lasts, so the affected node reports it after
+//! recovery.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -77,7 +77,7 @@ pub(crate) async fn publish(context: Arc<NodeContext>, mut findings: watch::Rece
     }
 }
 
-/// True if it was committed. Otherwise the next round repeats it.
+/// Returns true if the report was committed. Otherwise the next round retries it.
 async fn report(context: &NodeContext, raised: Vec<NodeAlarm>, cleared: Vec<Key>) -> bool {
     let command = Command::Alarms { node: NodeId(context.cluster.node()), raised, cleared };
     context.commands.propose(&command, limits::COMMIT_DEADLINE).await.is_ok()

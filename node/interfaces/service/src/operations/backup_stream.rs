@@ -57,19 +57,19 @@ pub fn attachment_header(file: &AttachmentFile) -> Vec<u8> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum BackupFrameKind {
-    /// [`Head`], first.
+    /// A [`BackupHeader`]; the first frame.
     Head = 1,
     /// Encoded rows.
     Rows = 2,
-    /// The id of the sound file that begins here.
+    /// The id of the audio file that starts here.
     Blob = 3,
-    /// Bytes of that sound file or message.
+    /// A chunk of the current audio file or voicemail message.
     Piece = 4,
-    /// [`End`], last.
+    /// A [`BackupTrailer`]; the last frame.
     End = 5,
-    /// The id of a message. Its sound follows, if there is any.
+    /// The id of a voicemail message. Its audio follows, if any.
     Message = 6,
-    /// The pack of attachments begins here.
+    /// Start of the attachments section.
     Attachments = 7,
 }
 
@@ -80,7 +80,7 @@ impl BackupFrameKind {
     }
 }
 
-/// Which cluster and entry the backup is of.
+/// Identifies the cluster and log position of a backup.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct BackupHeader {
     pub cluster: String,
@@ -98,10 +98,10 @@ pub struct BackupTrailer {
     pub feature_level: u32,
     /// BLAKE3 of all frames before this one, hexadecimal.
     pub blake3: String,
-    /// Recordings of calls, whose sound is left out.
+    /// Call recordings whose audio is omitted.
     #[serde(default)]
     pub recordings: u64,
-    /// Messages whose sound is not whole on the nodes that answer.
+    /// Messages whose audio is incomplete on the reachable nodes.
     #[serde(default)]
     pub silent: u64,
     /// Attachments that no reachable node has.
@@ -109,12 +109,11 @@ pub struct BackupTrailer {
     pub missing_attachments: u64,
 }
 
-/// A backup of this node's rows, audio files, voicemail and attachments as a response body. Only one at a time. It ends
-/// early, without its last frame, if a row is damaged or the reader is too slow.
+/// Streams a backup of this node's rows, audio files, voicemail and attachments as a response body. Only one runs at a
+/// time. The stream ends without its trailer if a row is damaged or the reader is too slow.
 ///
 /// # Errors
-/// [`code::BUSY`] while another backup is taken, [`code::REFUSED`] if the node is fenced off
-/// or has applied nothing.
+/// [`code::BUSY`] while another backup is in progress, [`code::REFUSED`] if the node is fenced or has applied nothing.
 pub async fn stream(context: &Arc<NodeContext>, with_recordings: bool) -> Result<Body, OperatorError> {
     let place = Arc::clone(&context.backups).try_acquire_owned();
     let place = place.map_err(|_| {
@@ -202,8 +201,8 @@ async fn send(
     }
     drop(copy);
     let meta = meta.ok_or("the cluster state is not initialised yet")?;
-    // Newer sites may name further sound files, which do no harm. Those of sites that were
-    // replaced since are in the list already.
+    // Newer site versions may add audio files, which is harmless. Those of versions replaced since the copy are already
+    // listed.
     blobs.extend(context.referenced_blobs());
     for id in blobs {
         let bytes = context.blobs.store().get(id).await;
@@ -230,7 +229,7 @@ async fn send(
     sender.json(BackupFrameKind::End, &end).await
 }
 
-/// Returns how many no reachable node has.
+/// Returns the number of attachments that no reachable node has.
 async fn send_attachments(
     context: &NodeContext,
     files: Vec<AttachmentFile>,
@@ -255,17 +254,17 @@ async fn send_attachments(
     Ok(missing)
 }
 
-/// Sends the sound of these messages, passage by passage: all together they may be gigabytes. Returns how many are not
-/// whole on the nodes that answer.
+/// Streams the audio of these messages chunk by chunk, since it may total gigabytes. Returns how many are incomplete on
+/// the reachable nodes.
 async fn send_messages(context: &NodeContext, all: &[RecordingId], sender: &mut Sender) -> Result<u64, String> {
     let cluster = &context.cluster;
     let mut silent = 0;
     for id in all {
         if !catalog::row_exists(&*cluster.rows(), *id) {
-            // It was deleted meanwhile. Somebody who was erased is to be in no new backup.
+            // Deleted since the copy. Erased data must not appear in a new backup.
             continue;
         }
-        // Also if nothing follows: a node that does not answer is waited for, and the reader has to hear something.
+        // Sent even if no audio follows, so that the reader does not time out while we wait for an unresponsive node.
         sender.frame(BackupFrameKind::Message, &id.0.to_be_bytes()).await?;
         let layout = Layout::find(cluster, *id).await;
         let (mut sent, count) = (0, layout.parts.len());
@@ -273,7 +272,7 @@ async fn send_messages(context: &NodeContext, all: &[RecordingId], sender: &mut 
             let fetched = part.fetch(cluster, *id).await;
             let Some(mut passage) = fetched.passage else {
                 if fetched.is_awaited {
-                    // That node would be waited for with each of the others too.
+                    // Every remaining chunk would wait for that node too.
                     break;
                 }
                 continue;

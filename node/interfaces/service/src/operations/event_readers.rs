@@ -9,7 +9,7 @@ use strowger_model::operations::event::EventRow;
 use strowger_model::ports::{RowsRead, Table};
 use strowger_platform::limits::EVENTS_PER_READ;
 
-/// The readers that are connected, by the name of their token.
+/// The number of connected subscribers, by token name.
 #[derive(Default)]
 pub struct EventSubscribers(pub Mutex<BTreeMap<String, usize>>);
 

@@ -34,7 +34,7 @@ type Entries<'a> = Box<dyn Iterator<Item = JobEntry> + 'a>;
 pub struct JobEntry {
     pub queue: QueueId,
     pub status: JobStatus,
-    /// What it is about.
+    /// The entity that the job concerns.
     pub entity: String,
     /// A webhook's event type.
     pub event: Option<String>,
@@ -42,7 +42,7 @@ pub struct JobEntry {
     pub campaign: Option<String>,
     /// Its last attempt, or when it was queued.
     pub at: TimeMs,
-    /// Set if it is a dead letter, or a webhook's retried one.
+    /// Set for a dead letter, and for a webhook's dead letter that is being retried.
     pub dead_letter: Option<u64>,
     /// It is on the dead-letter list of feature level 2.
     pub is_legacy: bool,
@@ -109,7 +109,7 @@ pub struct Inventory<'a> {
     rows: &'a dyn RowsRead,
 }
 
-/// Reads the inventory on a thread that may block. Without a site there are no jobs.
+/// Reads the inventory on a blocking thread. Without a site there are no jobs.
 pub async fn read_jobs<T: Default + Send + 'static>(
     context: &Arc<NodeContext>,
     read: impl FnOnce(Inventory<'_>) -> T + Send + 'static,
@@ -166,7 +166,7 @@ impl<'a> Inventory<'a> {
         self.stored(queue, is_open).chain(untried)
     }
 
-    /// Only those that have a row.
+    /// Only the jobs that have a stored row.
     pub fn stored(self, queue: &'a QueueId, is_open: bool) -> impl Iterator<Item = JobEntry> {
         let rows = queue.rows(self.rows, is_open).filter(|row| row.status.state != JobState::Discarded);
         let entries = rows.map(move |row: JobRow| JobEntry {
@@ -179,7 +179,7 @@ impl<'a> Inventory<'a> {
         self.legacy_letters(queue, is_open).into_iter().chain(entries)
     }
 
-    /// Adds the campaign of a job's call, which costs a read.
+    /// Adds the campaign of a job's call, at the cost of a CDR lookup.
     pub fn with_campaign(self, mut entry: JobEntry) -> JobEntry {
         if let Some((_, cdr)) = entry.entity.parse().ok().and_then(|call| cdr_search::find_by_call(self.rows, call)) {
             entry.campaign = cdr.attribution().campaign.map(ToString::to_string);
@@ -281,7 +281,7 @@ impl<'a> Inventory<'a> {
         }))
     }
 
-    /// A recording's first holder uploads it.
+    /// A recording is uploaded by its first replica.
     fn uploads(self, queue: &'a QueueId) -> Option<Entries<'a>> {
         let node: NodeId = queue.target.parse().ok()?;
         let due = self.context.now().before(self.context.archive.get()?.after_days * DAY_MS);
@@ -293,7 +293,7 @@ impl<'a> Inventory<'a> {
         })))
     }
 
-    /// A tombstone has no date.
+    /// Tombstones have no timestamp, so these jobs use the current time.
     fn deletions(self, queue: &'a QueueId) -> Entries<'a> {
         let now = self.context.now();
         Box::new(

@@ -1,5 +1,5 @@
-//! Alarms in force: from the replicated state, from the conditions that nodes report, and from
-//! what only this node sees. The log has a line when an alarm begins and when it is over.
+//! Active alarms, derived from the replicated state, from alarms that nodes report and from this node's local
+//! observations. Each is logged when it is raised and when it clears.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,10 +29,11 @@ use crate::view::acd::thresholds;
 use crate::view::operations::alarms::{Finding, alarms, findings};
 use crate::{NodeContext, limits};
 
-/// Used where the page of a code says more than fits into one line.
+/// The remedy for codes whose explanation does not fit on one line.
 const PAGE: &str = "run `strowger explain` with this error code";
 
-/// All nodes notice a fault within this time. Shorter than [`limits::ALARM_GONE`], so that a recurrence is new.
+/// All nodes detect an alarm condition within this time. Shorter than [`limits::ALARM_CLEAR_DELAY`], so that a
+/// recurrence counts as new.
 const NOTICED_WITHIN_MS: u64 = 5_000;
 
 /// Alarms that only depend on the clock, such as an overdue backup, are noticed within this time.
@@ -41,7 +42,7 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(3);
 /// A code and a cause.
 type Cause = (String, String);
 
-/// Since when causes exist, as this node saw them.
+/// When this node first observed each active cause.
 #[derive(Default)]
 pub struct OpenAlarms(parking_lot::Mutex<BTreeMap<Cause, OpenAlarm>>);
 
@@ -53,8 +54,7 @@ struct OpenAlarm {
 }
 
 impl OpenAlarms {
-    /// Takes in the findings of `now`. Returns those with a new cause, and the causes that are
-    /// over.
+    /// Records the current findings. Returns those with a new cause, and the causes that have cleared.
     fn note(&self, found: &[Finding], now: TimeMs) -> (Vec<Finding>, Vec<(Cause, String)>) {
         let mut open = self.0.lock();
         let mut new = Vec::new();
@@ -88,7 +88,7 @@ impl OpenAlarms {
     }
 }
 
-/// Nodes that were admitted and have never started, and since when this node knows that.
+/// Nodes that were admitted but have never started, and when this node first noticed each.
 #[derive(Default)]
 pub struct UnstartedNodes(parking_lot::Mutex<BTreeMap<NodeNumber, TimeMs>>);
 
@@ -101,7 +101,7 @@ impl UnstartedNodes {
         }
     }
 
-    /// Those that had time to start.
+    /// Findings for the nodes whose grace period has expired.
     fn findings(&self, now: TimeMs) -> Vec<Finding> {
         let known = self.0.lock();
         let late = known.iter().filter(|(_, since)| now.since(**since) >= limits::NEWCOMER_LATE_MS);
@@ -120,12 +120,12 @@ impl UnstartedNodes {
 }
 
 impl NodeContext {
-    /// Alarms in force that a token sees, worst first, one for each cause.
+    /// The active alarms visible in a scope, one per cause, most severe first.
     pub fn alarms(&self, scope: &AccessScope) -> Vec<api::Alarm> {
         self.alarms_from(self.all_findings(self.now()), scope)
     }
 
-    /// The same from findings that several scopes share.
+    /// Like `alarms`, but from precomputed findings that several scopes share.
     pub(crate) fn alarms_from(&self, mut found: Vec<Finding>, scope: &AccessScope) -> Vec<api::Alarm> {
         let now = self.now();
         {
@@ -150,13 +150,14 @@ impl NodeContext {
     pub(crate) fn all_findings(&self, now: TimeMs) -> Vec<Finding> {
         let mut found = self.findings(now);
         found.extend(self.peer_conditions());
-        // This node's own conditions are known here before the log has them.
+        // This node's own alarms are available before they are committed.
         let (own, told) = (NodeId(self.cluster.node()), self.conditions.list());
         found.extend(told.iter().map(|one| Finding::from_node_alarm(own, one)));
         found
     }
 
-    /// The start of a fault. If the state has none, each node notices it at a slightly different time.
+    /// When the alarm condition began. If the state does not record that, each node detects it at a slightly different
+    /// time.
     fn began(&self, finding: &Finding, now: TimeMs) -> TimeMs {
         let noticed = || self.open_alarms.since(&finding.code, &finding.cause).unwrap_or(now);
         finding.since.unwrap_or_else(|| noticed().before(NOTICED_WITHIN_MS))
@@ -168,7 +169,7 @@ impl NodeContext {
         peers.flat_map(|node| node.conditions.iter().map(|one| Finding::from_node_alarm(node.id, one))).collect()
     }
 
-    /// Findings that are no condition of a node.
+    /// Findings other than the alarms that nodes raise themselves.
     fn findings(&self, now: TimeMs) -> Vec<Finding> {
         let own = NodeId(self.cluster.node());
         let mut found = self.agreement(own);
@@ -196,7 +197,7 @@ impl NodeContext {
         found
     }
 
-    /// Findings about the cluster: which nodes take part, and whether one leads.
+    /// Findings about cluster membership and quorum.
     fn agreement(&self, own: NodeId) -> Vec<Finding> {
         let mut found = Vec::new();
         for (node, theirs) in self.cluster.incompatible_nodes() {
@@ -227,7 +228,7 @@ impl NodeContext {
     }
 }
 
-/// Writes a line into the log when an alarm begins and when it is over.
+/// Logs each alarm when it is raised and when it clears.
 pub async fn log_transitions(context: Arc<NodeContext>) {
     let (latest, findings) = tokio::sync::watch::channel(Vec::new());
     context.spawn("alarm-events", move |context| alarm_events::publish(context, findings.clone()));
@@ -274,7 +275,7 @@ async fn threshold_exceeded(context: &NodeContext) -> Option<()> {
     Some(())
 }
 
-/// Notes which nodes were admitted and have not started. Only this task waits for the disk.
+/// Tracks nodes that were admitted but have not started. A separate task, because it blocks on the disk.
 pub async fn watch_unstarted_nodes(context: Arc<NodeContext>) {
     let mut every = tokio::time::interval(limits::NEWCOMER_LOOK);
     every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);

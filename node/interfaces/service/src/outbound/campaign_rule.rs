@@ -1,4 +1,4 @@
-//! Finds the customers about whom the rule of a campaign is, in portions. Nothing is changed.
+//! Finds the customers that match a campaign's rule, in batches. Read-only.
 
 use std::time::{Duration, Instant};
 
@@ -16,7 +16,7 @@ use strowger_model::site::{CampaignSpec, Site};
 use strowger_model::time::TimeMs;
 use strowger_state::outbound::is_recently_listed;
 
-/// Customers read at once.
+/// Customers read per page.
 const PAGE: usize = 250;
 
 pub struct CampaignScan<'s> {
@@ -29,47 +29,46 @@ pub struct CampaignScan<'s> {
     now: TimeMs,
 }
 
-/// A customer about whom the rule is.
+/// A customer that matches the rule.
 pub struct Candidate {
     pub customer: Customer,
-    /// Why the rule holds.
+    /// Why the rule matches.
     pub reasons: Vec<ExplanationLine>,
-    /// Why there will be no task all the same.
+    /// Why no task will be created despite the match.
     pub hindrance: Option<&'static str>,
 }
 
-/// Where a look ends for the time being.
+/// The limits at which a batch ends.
 pub struct ScanLimits {
-    /// After so many customers.
+    /// Maximum customers scanned.
     pub customers: usize,
-    /// Once so many tasks would be made.
+    /// Maximum tasks that would be created.
     pub tasks: usize,
-    /// After this time, once the present page is looked through.
+    /// Time budget, checked after each page.
     pub time: Duration,
-    /// So many customers are named; the others are only counted.
+    /// Maximum candidates returned; the rest are only counted.
     pub named: usize,
-    /// The look only tells who is called: it names those as well who would not get a task, and counts those who have
-    /// one already.
+    /// A preview also lists customers who would get no task, and counts those who already have an open one as callable.
     pub is_trial: bool,
 }
 
-/// A part of all customers.
+/// The result of scanning one batch of customers.
 #[derive(Default)]
 pub struct CandidateBatch {
     pub looked_at: u64,
-    /// Those about whom the rule is.
+    /// Customers that match the rule.
     pub about: u64,
-    /// Those of them who would get a task; in a trial also those whose task is still open.
+    /// Matches that would get a task; in a preview, also those whose task is still open.
     pub callable: u64,
-    /// The first ones about whom the rule is.
+    /// The first matches.
     pub found: Vec<Candidate>,
-    /// The last one who was looked at; `None` if there was none.
+    /// The last customer scanned, if any.
     pub after: Option<CustomerId>,
     pub is_last: bool,
 }
 
 impl<'s> CampaignScan<'s> {
-    /// A look for a campaign of a site; `None` if it has no rule, or there is none of this name.
+    /// `None` if the campaign does not exist or has no rule.
     pub fn new(site: &'s Site, name: &'s CampaignName, now: TimeMs) -> Option<Self> {
         let spec = site.campaign(name)?;
         let rule = spec.when.as_ref()?;
@@ -84,7 +83,7 @@ impl<'s> CampaignScan<'s> {
         })
     }
 
-    /// Looks at the customers after one.
+    /// Scans the next batch of customers, starting after `after`.
     pub fn next_batch(&self, rows: &dyn RowsRead, after: Option<&CustomerId>, most: &ScanLimits) -> CandidateBatch {
         let (begun, tenant) = (Instant::now(), &self.site.tenant);
         let prefix = keys::customers(tenant);
@@ -114,7 +113,7 @@ impl<'s> CampaignScan<'s> {
         }
     }
 
-    /// Notes a customer if the rule is about this one. True if there would be a task.
+    /// Adds a matching customer to the batch. Returns true if a task would be created.
     fn note(&self, rows: &dyn RowsRead, customer: Customer, portion: &mut CandidateBatch, most: &ScanLimits) -> bool {
         let Some(found) = self.judge(rows, customer, most.is_trial) else {
             return false;
@@ -128,7 +127,7 @@ impl<'s> CampaignScan<'s> {
         is_callable
     }
 
-    /// The customer, if the rule is about this one.
+    /// Returns a candidate if the customer matches the rule.
     fn judge(&self, rows: &dyn RowsRead, customer: Customer, is_trial: bool) -> Option<Candidate> {
         if !customer.is_visible_to(self.client) {
             return None;
@@ -166,7 +165,7 @@ impl<'s> CampaignScan<'s> {
         is_left_out.then_some("previously on the call list")
     }
 
-    /// True if the customer is on the list, and is still to be called.
+    /// True if the customer has an open task in this campaign.
     fn has_open_task(&self, rows: &dyn RowsRead, customer: &CustomerId) -> bool {
         let tenant = &self.site.tenant;
         let own = task_keys::by_customer(tenant, customer);

@@ -33,7 +33,7 @@ pub async fn remove(context: &NodeContext, number: E164) -> Result<(), ApiError>
     Ok(())
 }
 
-/// Waits until this node has checked the DNC list after its start.
+/// Waits until this node has finished its start-up check of the DNC list.
 ///
 /// # Errors
 /// The check is still running.

@@ -12,7 +12,7 @@ use strowger_model::ports::RowsRead;
 pub use strowger_state::crm::FLAGGED;
 
 /// The numbers to add before this profile is written, including those that the customer already has. An import's
-/// entries are added again, so that they outlast its undo; likewise those that a START text would remove.
+/// entries are added again, so that they survive its undo; likewise those that an SMS START would remove.
 pub fn unlisted_numbers(rows: &dyn RowsRead, tenant: &TenantId, profile: &Profile) -> Vec<E164> {
     if !forbids_calls(&profile.fields) {
         return Vec::new();

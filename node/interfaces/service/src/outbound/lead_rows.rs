@@ -33,7 +33,7 @@ use crate::security::access_scope::ScopedResource;
 /// A valid row.
 pub struct ParsedLead {
     pub new: NewLead,
-    /// What was left out of it.
+    /// Describes any data that was dropped.
     pub warning: Option<String>,
 }
 
@@ -197,7 +197,7 @@ impl LeadParser<'_> {
         Ok(task)
     }
 
-    /// What the commit would refuse, so that a dry run finds it too.
+    /// Checks what the commit would reject, so that a dry run reports it too.
     fn check_references(&self, task: &NewTask) -> Result<(), String> {
         if let Some(agent) = task.agent.as_ref().filter(|agent| !self.site.agents.contains_key(*agent)) {
             return Err(format!("no such agent {agent}"));

@@ -1,4 +1,4 @@
-//! Agents, queues, callbacks and the supervisors' board.
+//! Agents, queues, callbacks and the supervisor dashboard.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -49,7 +49,7 @@ impl Reader {
         Planner::new(&self.context, &self.scope)
     }
 
-    /// The agents as JSON, cached for principals with equal rights.
+    /// The agent list as JSON, cached for principals with the same permissions.
     pub async fn agent_list(&self, queue: Option<String>) -> Result<Bytes, ApiError> {
         let asked = BoardCacheKey::for_principal(self, queue.clone());
         let index = || self.state().meta.index;
@@ -69,7 +69,7 @@ impl Reader {
         Ok(Json(agent))
     }
 
-    /// The agents that the bearer sees.
+    /// The agents visible to the principal.
     fn agents(&self) -> Vec<api::Agent> {
         let state = self.state();
         state.agents.values().filter_map(|row| self.visible_agent(&state, row)).collect()
@@ -90,7 +90,7 @@ impl Reader {
         Some(agent)
     }
 
-    /// The queues that the bearer sees.
+    /// The queues visible to the principal.
     pub fn queues(&self) -> Vec<api::Queue> {
         let now = self.now();
         let state = self.state();
@@ -116,7 +116,7 @@ impl Reader {
         Ok(Json(list))
     }
 
-    /// The board as JSON, cached for principals with equal rights.
+    /// The dashboard as JSON, cached for principals with the same permissions.
     pub async fn board(&self, queue: Option<String>) -> Result<Bytes, ApiError> {
         NextHour::refresh(&self.context);
         let asked = BoardCacheKey::for_principal(self, queue.clone());
@@ -145,7 +145,7 @@ impl Reader {
         BoardViewer { scope: &self.scope, recent: &self.context.recent, now: self.now() }
     }
 
-    /// The part of the board that depends only on the scope.
+    /// The part of the dashboard that depends only on the scope.
     pub(super) async fn scoped_board(&self, frame: &Frame) -> Result<api::Board, ApiError> {
         let channels = channels(&self.context, &self.scope).await?;
         let alarms = self.context.alarms_from(frame.findings.clone(), &self.scope);

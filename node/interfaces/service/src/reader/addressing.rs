@@ -21,7 +21,7 @@ impl Reader {
         }
     }
 
-    /// What an e-mail reply by `author` starts with.
+    /// The default sender, signature and recipients of an e-mail reply by `author`.
     pub fn reply_defaults(&self, row: &ConversationRow, author: &str) -> Option<api::ReplyDefaults> {
         self.require_envelopes(row.medium()).ok()?;
         let site = self.site().ok()?;
@@ -92,8 +92,8 @@ impl Reader {
         Ok(envelope)
     }
 
-    /// Validates addresses. A masked one stands for its matches in `expected`, or else among the participants, provided
-    /// that it is listed once for each.
+    /// Validates addresses. A masked one resolves to its matches in `expected`, or else among the participants,
+    /// provided that it is listed once per match.
     fn resolve_recipients(
         &self,
         row: &ConversationRow,

@@ -127,7 +127,7 @@ impl Reader {
         Ok(slots.collect())
     }
 
-    /// The slot that starts at a time, or the `next` free one. The commit decides whether it has room. Blocks.
+    /// The slot that starts at a time, or the `next` free one. Capacity is checked at commit. Blocks.
     pub fn resolve_slot(&self, station: &str, start: &str) -> Result<AppointmentSlot, ApiError> {
         let calendar = self.calendar(station)?;
         let start = match start.trim() {

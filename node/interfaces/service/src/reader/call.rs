@@ -30,7 +30,7 @@ use crate::view::desktop::party_label;
 use crate::{limits, view};
 
 impl Reader {
-    /// Notes for the audit trail whose talk it is, where the supervisor listens, and how.
+    /// Records the monitored parties, the mode and the supervisor's extension in the audit trail.
     pub fn describe_monitoring(&self, action: &Action) {
         let Action::CallListen { call, at, mode, .. } = action else {
             return;
@@ -41,7 +41,7 @@ impl Reader {
             let row = row.and_then(|id: CallId| state.calls.get(&id));
             row.map_or_else(Vec::new, |row| match &row.agent {
                 Some(agent) => vec![agent.to_string()],
-                // A talk without an agent is that of colleagues.
+                // Without an agent, the monitored parties are the internal extensions.
                 None => {
                     let heard = state.monitored_parties(row, &Extension::from(at.as_str()));
                     heard.into_iter().collect()
@@ -115,8 +115,8 @@ impl Reader {
         found.map(|(_, row)| self.cdr(&row, with_names)).collect()
     }
 
-    /// The number that is meant. The last caller of an agent can be called again by the code for that, and also
-    /// by somebody who is shown only the end of the number.
+    /// Resolves the number to dial. An agent's last caller can be called back with the redial code, or by the masked
+    /// form of the number.
     pub fn resolve_redial(&self, tenant: &TenantId, extension: &str, to: String) -> Result<String, ApiError> {
         let is_hidden = to.contains(HIDDEN) && !self.mask.shows_numbers();
         let state = self.state();
@@ -126,7 +126,7 @@ impl Reader {
         }
         let station = (tenant.clone(), Extension::from(extension));
         let last = state.last_caller(&station);
-        // Agents see no other numbers that end like this one. Supervisors may mean somebody else.
+        // An agent sees no other number with this suffix, whereas a supervisor might mean a different one.
         let is_agent = matches!(self.scope, AccessScope::Agent(..));
         let last = last.filter(|last| !is_hidden || is_agent && self.mask.redact_text(last) == to.as_str());
         last.map(str::to_owned).ok_or_else(|| {
@@ -189,13 +189,13 @@ impl Reader {
             self.customer_name(tenant, customer).unwrap_or_else(|| number.unwrap_or("An anonymous caller").to_owned())
         };
         let state = self.state();
-        // The site gives names to extensions, and agents have them there.
+        // An agent's display name comes from its extension in the site.
         let agent = |agent: &AgentId| {
             let mut sites = state.sites.values().map(|row| &row.site);
             let name = sites.find_map(|site| agent_name(site, agent));
             name.unwrap_or_else(|| agent.to_string())
         };
-        // The customer of a call to the outside is the one who was called.
+        // On an outbound call, the customer is the callee.
         let names =
             |tenant: &TenantId, customer: Option<&CustomerId>, (from, to): (&str, Option<&str>)| CallSummariser {
                 caller: match to {
@@ -268,7 +268,7 @@ impl Reader {
     }
 }
 
-/// Leaves out of a call what an agent is not to see: supervisors and withheld numbers.
+/// Removes what an agent must not see from a call: monitoring supervisors and withheld numbers.
 pub(super) fn hide(state: &State, scope: &AccessScope, call: &mut api::Call) {
     if !matches!(scope, AccessScope::Agent(..)) {
         return;

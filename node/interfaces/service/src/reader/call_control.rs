@@ -50,7 +50,7 @@ impl Reader {
     /// Checks a redirect, whisper or DTMF command beyond its grants.
     pub fn permit_call_control(&self, action: &Action) -> Result<(), ApiError> {
         match action {
-            // Received digits enter PINs and feature codes in another party's name.
+            // Injected digits could enter PINs and feature codes on another party's behalf.
             Action::CallDtmf { receive: true, .. } if !self.scope.is_unrestricted() => {
                 Err(self.forbid("may not send DTMF with `receive`"))
             }
@@ -65,7 +65,7 @@ impl Reader {
 impl Principal {
     /// The number in `text`, if this principal may present it on a call of `from`.
     pub fn permitted_caller_id(&self, site: &Site, from: &Extension, text: &str) -> Option<E164> {
-        // A short internal number is no caller ID, even though `to_e164` would prefix the area code.
+        // A short internal number is not a valid caller ID, even though `to_e164` would prefix the area code.
         let number = e164(&site.numbering, text).and(to_e164(site, text))?;
         let is_same = |other: &str| to_e164(site, other) == Some(number);
         let is_default = site.extensions.contains_key(from)

@@ -1,4 +1,4 @@
-//! Chat presence: the visitor's as a principal sees it, and the agent's as their requests reveal it.
+//! Chat presence: reads the visitor's, and infers the agent's from their requests.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::conversation::presence::{Side, set_typing};
 use crate::conversation::presence_monitor::{POLL_TTL, STREAM_TTL, report_inbox};
 use crate::error::ApiError;
 
-/// The heartbeat of a long poll.
+/// The heartbeat interval during a long poll.
 const HEARTBEAT: Duration = Duration::from_secs(5);
 
 impl Reader {
@@ -54,7 +54,7 @@ impl Reader {
         })
     }
 
-    /// Only a principal who could accept the agent's offers connects the inbox.
+    /// Marks the inbox as connected, but only for a principal who could accept the agent's offers.
     async fn report_inbox(&self, id: &AgentId, ttl: Duration) {
         let key = (self.tenant(), id.clone());
         let can_accept = match self.role {

@@ -29,7 +29,7 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 
 const PAGE: usize = 256;
 
-/// Owned conversations in an inbox, which is resent whole after every change.
+/// Maximum owned conversations in an inbox, which is resent in full after every change.
 const OWNED_MAX: usize = 500;
 
 impl Reader {
@@ -53,12 +53,13 @@ impl Reader {
         one
     }
 
-    /// Operates on a conversation. An agent must hold it.
+    /// Applies an action to a conversation. An agent must be its assignee.
     pub async fn act(&self, row: &ConversationRow, action: ConversationAction) -> Result<(), ApiError> {
         conversation::act(&self.context, row.id, self.agent(), action).await.map(drop)
     }
 
-    /// The same, unless an inbound message follows message `seen`. One that crosses the commit reopens it.
+    /// Like `act`, but fails if an inbound message arrived after `seen`. One that races with the commit reopens the
+    /// conversation.
     pub async fn act_if_seen(
         &self,
         row: &ConversationRow,
@@ -142,7 +143,7 @@ impl Reader {
         self.site().ok()?.agent_name(&id.into())
     }
 
-    /// The source of an e-mail cannot be masked.
+    /// The raw source of an e-mail cannot be masked, so it requires unmasked access.
     fn sees_originals(&self) -> bool {
         self.mask.shows_numbers() && !self.mask.hides_content()
     }

@@ -28,7 +28,7 @@ impl Reader {
         canonical_id(self.rows(), &self.tenant(), id.into())
     }
 
-    /// The id of the customer whom a filter names.
+    /// Resolves a customer filter to an id.
     pub async fn named_customer(&self, word: Option<&str>) -> Result<Option<CustomerId>, ApiError> {
         if word.is_some() && self.mask.hides_content() {
             return Err(self.forbid("may not search by a masked field"));
@@ -139,7 +139,7 @@ impl Reader {
         Ok(told(self, case))
     }
 
-    /// Renders a customer's card, with a page of the timeline. Blocks.
+    /// Renders a customer record, with a page of the timeline. Blocks.
     pub fn customer_card(&self, id: &str, after: Option<Vec<u8>>, limit: usize) -> Option<api::CustomerCard> {
         let (customer, site) = (self.customer(id)?, self.site().ok()?);
         let (rows, tenant, mask) = (self.rows(), self.tenant(), &self.mask);
@@ -197,8 +197,8 @@ impl Reader {
     }
 }
 
-/// A case as its reader may see it. Name and main number come from the card of the customer, which a client company
-/// does not see: the customer may call others too.
+/// Redacts a case for a principal. The name and primary number come from the customer record, which clients may not see
+/// because the customer may also call other clients.
 fn told(reader: &Principal, mut case: api::Case) -> api::Case {
     if reader.scope.is_client_scope() {
         case.name = None;

@@ -22,7 +22,7 @@ impl Reader {
         };
         let number = {
             let state = self.state();
-            // Nobody judges again at the commit, so a call that is not known here yet is refused.
+            // The commit does not recheck this, so a call that this node does not know yet is refused.
             let row = state.calls.get(&call);
             let row = row.ok_or_else(|| ApiError::not_found(format!("live call {call}")))?;
             let site = state.site(&row.tenant);

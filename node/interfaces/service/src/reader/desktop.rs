@@ -167,14 +167,14 @@ impl Reader {
         .await
     }
 
-    /// Counts that somebody has opened the answer to a question.
+    /// Counts a view of an FAQ entry.
     pub async fn count_faq_view(&self, id: String, question: String) -> Result<(), ApiError> {
         let site = self.site()?;
         let index = questions(&self.context, &site).await?;
         let mut known = index.entries().iter();
         let is_visible = visibility(&self.context, &site);
         let Some(entry) = known.find(|entry| entry.question == question && is_visible(entry)) else {
-            // A text of any length would otherwise go through the log, and be kept.
+            // Otherwise text of any length would be replicated and stored.
             return Err(invalid_body("no such FAQ entry".to_owned()));
         };
         let counted = self.propose(Some(id), CrmChange::FaqOpened(counter(entry)));
@@ -182,7 +182,7 @@ impl Reader {
     }
 }
 
-/// The usual questions of a site, ready to be searched.
+/// The site's FAQ index.
 async fn questions(context: &Arc<NodeContext>, site: &Arc<Site>) -> Result<Arc<FaqIndex>, ApiError> {
     let look = || {
         let (context, site) = (Arc::clone(context), Arc::clone(site));
@@ -191,7 +191,7 @@ async fn questions(context: &Arc<NodeContext>, site: &Arc<Site>) -> Result<Arc<F
     if let Some(known) = read_blocking(context, look()).await? {
         return Ok(known);
     }
-    // The file of a new site may still be under way to this node.
+    // A new site's FAQ file may not have been replicated to this node yet.
     if let Some(file) = site.workplace.questions {
         let _turn = context.questions.fetching.lock().await;
         context.blobs.repair_one(&context.cluster, file.blob).await;
@@ -204,7 +204,7 @@ async fn questions(context: &Arc<NodeContext>, site: &Arc<Site>) -> Result<Arc<F
     })
 }
 
-/// Selects the shared entries, and those of the clients in the bearer's scope.
+/// Selects the shared entries, and those of the clients in the principal's scope.
 fn visibility(context: &NodeContext, site: &Site) -> impl Fn(&FaqEntry) -> bool + use<> {
     let clients = visible_clients(&context.state.read(), site, &scope());
     move |entry: &FaqEntry| entry.client.as_ref().is_none_or(|client| clients.contains(client))

@@ -1,4 +1,4 @@
-//! The router's state, and the three extractors that open it.
+//! The router's state, and the three extractors that give access to it.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -23,11 +23,11 @@ impl From<Arc<NodeContext>> for ApiState {
 /// All data, for a principal without a scope. Any other gets a 403.
 pub struct Unscoped(pub Arc<NodeContext>);
 
-/// All data, whoever asks. Its users are listed, with reasons, in `docs/internals/extending.md`.
+/// All data, regardless of the principal. Its uses are listed, with reasons, in `docs/internals/extending.md`.
 pub struct Bypass(pub Arc<NodeContext>);
 
 impl Bypass {
-    /// Leaves a reader's scope.
+    /// Escapes a reader's scope.
     pub fn from_reader(reader: &Reader) -> Arc<NodeContext> {
         Arc::clone(&reader.context)
     }

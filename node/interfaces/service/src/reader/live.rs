@@ -1,4 +1,5 @@
-//! Incremental updates of the board, the agents and the live calls. Rows pass the same filters as in the full lists.
+//! Incremental updates of the dashboard, the agents and the live calls. Rows pass the same filters as in the full
+//! lists.
 
 use std::collections::BTreeSet;
 use std::pin::Pin;

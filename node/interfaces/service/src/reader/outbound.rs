@@ -62,7 +62,7 @@ impl Reader {
         dialer::compliance(&days.unwrap_or_default(), daily)
     }
 
-    /// Renders a task. Clients do not see customers' cards, and so not their names.
+    /// Renders a task. Clients cannot see customer records, so the customer's name is omitted for them.
     pub fn task(&self, row: &Task) -> api::Task {
         let mut task = tasks::named_task(self.rows(), &row.tenant, row);
         task.name.take_if(|_| self.scope.is_client_scope());
@@ -94,7 +94,7 @@ impl Reader {
         state.list_named(&site.tenant, campaign, name).is_some_and(|list| !self.scope.sees_list(site, list))
     }
 
-    /// Renders the leads of a list after a line and id, and returns the position of a full page's last. Blocks.
+    /// Renders a list's leads after a (line, id) position. A full page also returns its last position. Blocks.
     pub fn leads(
         &self,
         list: &LeadList,
@@ -117,7 +117,7 @@ impl Reader {
         dnc_repair::until_checked(&self.context).await
     }
 
-    /// Renders the next selected tasks of an index, of which it reads a bounded part. Blocks.
+    /// Renders the next selected tasks of an index, with a bounded scan. Blocks.
     pub fn tasks(
         &self,
         list: &[u8],

@@ -76,7 +76,7 @@ impl Reader {
         }
     }
 
-    /// Refuses a second user of an extension. Returns a warning if the new one has a predecessor.
+    /// Refuses a second user for an extension. Returns a warning if the extension had a previous owner.
     pub fn check_succession(&self, access: &TokenSpec) -> Result<Option<String>, ApiError> {
         let Some(number) = &access.extension else {
             return Ok(None);

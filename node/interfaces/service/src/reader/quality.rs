@@ -38,7 +38,8 @@ impl Reader {
         detail
     }
 
-    /// The review's recording, if the bearer may play it. An agent never hears what was said in their absence.
+    /// The review's recording, if the principal may play it. Agents may not play recordings that include other agents'
+    /// parts of the call.
     pub fn review_recording(&self, review: &ReviewRow) -> Result<RecordingRow, ApiError> {
         let agent_may_play = |recording: &RecordingRow| {
             // Access follows the current configuration, unlike the criteria.

@@ -52,7 +52,7 @@ impl Reader {
         self.audit().await
     }
 
-    /// The same for conversations that an agent has found in the queues' history.
+    /// Like `audit_results`, for conversations that an agent has found in the queue history.
     pub async fn audit_history(&self, found: &[&str]) -> Result<(), ApiError> {
         if self.served.is_none() || found.is_empty() {
             return Ok(());

@@ -1,4 +1,5 @@
-//! Whom a client's login may hand work to: anybody but those who work only for other clients.
+//! Restricts the recipients to which a client's login may assign work: those that serve only other clients are
+//! excluded.
 
 use strowger_model::crm::case::CaseOwner;
 use strowger_model::ids::{CallId, ClientName, MailboxName};

@@ -25,7 +25,7 @@ use crate::security::principal::set_audit_target;
 use crate::view::recording::recording;
 
 impl Reader {
-    /// The row of a recording that the bearer sees, by its id or that of its call.
+    /// Finds a visible recording by its id or its call's id.
     pub fn find_recording(&self, id: &str) -> Result<RecordingRow, ApiError> {
         let of_call = || self.recording_of(id.parse().ok()?);
         let row = id.parse().ok().or_else(of_call).and_then(|id| self.row::<RecordingRow>(id));
@@ -42,8 +42,8 @@ impl Reader {
         })
     }
 
-    /// Gives `read` the candidates for a query below an id, newest first. A hidden one yields only its id, as a cursor.
-    /// Blocks.
+    /// Passes `read` the candidates for a query below an id, newest first. A hidden one yields only its id, as a
+    /// cursor. Blocks.
     pub fn recordings<T>(
         &self,
         query: Query,
@@ -98,7 +98,7 @@ impl Reader {
         Ok(self.context.recordings())
     }
 
-    /// A recording as the bearer sees it.
+    /// Renders a recording for the principal.
     pub fn recording(&self, row: &RecordingRow) -> api::Recording {
         let lost = self.state().has_lost_audio(row) || self.context.gauges.is_audio_lost(row.id);
         let cdr = self.row(row.call).map(|cdr| self.cdr(&cdr, true));
@@ -114,7 +114,7 @@ impl Reader {
         })
     }
 
-    /// Renders a recording with its gaps and copies.
+    /// Renders a recording with its gaps and replica count.
     pub async fn recording_detail(&self, row: RecordingRow) -> api::Recording {
         let mut layout = match row.archived() {
             Some(object) => Layout::from_archive(object),
@@ -147,7 +147,7 @@ impl Reader {
     }
 }
 
-/// The refusal for a recording or message whose sound cannot be heard.
+/// The error for a recording or message whose audio is unreachable.
 fn silent(id: RecordingId) -> ApiError {
     let what = format!("the audio of {id} is not available on any reachable node");
     let next = "start the nodes that are down; `strowger doctor` reports whether audio is permanently lost";

@@ -1,5 +1,5 @@
-//! Replay: the floor at a past instant. The reporting database only finds the rows. They are read from the store and the
-//! live state, so scope, masking and erasure apply as everywhere else.
+//! Replay: the state of the contact centre at a past instant. The reporting database only locates the rows. They are
+//! read from the store and the live state, so scope, masking and erasure apply as usual.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,7 +27,7 @@ use crate::error::ApiError;
 use crate::security::access_scope::ScopedResource;
 use crate::statistics::timeline::{self, QueueWait};
 
-/// The end of whatever is still in progress.
+/// The end time of anything still in progress.
 const OPEN: TimeMs = TimeMs(1 << 47);
 
 /// The rows that cover an instant.
@@ -35,7 +35,7 @@ struct FloorRows {
     calls: Vec<CdrRow>,
     chats: Vec<ConversationRow>,
     spans: BTreeMap<AgentId, AgentSpanRow>,
-    /// Some agent's state has changed since.
+    /// True if any agent's state has changed since that instant.
     needs_spans: bool,
 }
 
@@ -45,7 +45,7 @@ impl Reader {
         Ok(timeline::last_waiting_instant(&self.find::<CdrRow>(call)?))
     }
 
-    /// The floor at an instant.
+    /// Replays the contact centre's state at an instant.
     pub async fn replay(&self, at: TimeMs) -> Result<api::Replay, ApiError> {
         let site = self.site()?;
         // Live rows come first, so that one which ends meanwhile is found twice rather than never.

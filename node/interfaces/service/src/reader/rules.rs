@@ -1,4 +1,4 @@
-//! Who sees a row, stated once per row type. A [`Reader`] cannot read a type that has no rule here.
+//! Visibility rules, one per row type. A [`Reader`] cannot read a type that has no rule here.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -61,11 +61,11 @@ pub trait IdentifiedRow: DiskRow {
 
 /// Which scoped principals see a row on disk.
 pub enum VisibilityRule<R> {
-    /// Those who see its declared parent.
+    /// Principals who can see its declared parent.
     Parent,
     /// The staff of its declared client.
     Client,
-    /// Those for whom this holds.
+    /// Principals for whom the predicate is true.
     If(fn(&Reader, &R) -> bool),
 }
 
@@ -176,7 +176,7 @@ impl Reader {
         is_visible.then_some(row)
     }
 
-    /// The same for a row that contains its key.
+    /// Like `admit_at`, for a row that contains its own key.
     pub(super) fn admit<R: DiskRow>(&self, row: R) -> Option<R> {
         self.admit_at(&R::TABLE.key_of(&row)?, row)
     }
@@ -208,7 +208,7 @@ fn mask_message(row: &mut Message, mask: &Mask) {
     }
 }
 
-/// Names cannot be told from other words, so a role that sees no names sees no text.
+/// Names cannot be distinguished from other words, so a role with masked names sees no text.
 fn mask_transcript(row: &mut TranscriptRow, mask: &Mask) {
     if mask.hides_names() || mask.hides_content() {
         row.utterances.iter_mut().for_each(|one| HIDDEN.clone_into(&mut one.text));

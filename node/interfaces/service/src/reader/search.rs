@@ -29,7 +29,7 @@ use crate::search::terms::SearchTerm;
 use crate::search::{candidates, customer_query, scope_query};
 use crate::security::permissions::Permissions;
 
-/// After this time a page returns what it has, with a cursor.
+/// The time budget of a page. When it runs out, partial results are returned with a cursor.
 const PAGE_TIME: Duration = Duration::from_secs(2);
 /// Contacts per lookup. Each lookup sorts all matching ones.
 const CONTACTS_AT_ONCE: u16 = 10_000;

@@ -49,7 +49,7 @@ impl Reader {
             .collect()
     }
 
-    /// A user whom the principal may change, and who still has the `version` that it has read.
+    /// A user that the principal may manage. Fails if `version` is stale.
     pub fn managed_user(&self, name: &str, version: Option<u64>) -> Result<UserRow, ApiError> {
         let user = self.state().users.get(&credentials::normalise_name(name)).cloned();
         let client = self.scope.client().cloned();
@@ -68,7 +68,7 @@ impl Reader {
         self.state().lapsed_queue(user).cloned()
     }
 
-    /// Checks that the bearer may give a managed user this role and scope.
+    /// Checks that the principal may give a managed user this role and scope.
     pub fn authorise_edit(&self, user: &UserRow, access: &TokenSpec) -> Result<(), ApiError> {
         self.authorise_grant(access, Some(user.id))?;
         if access.extension != user.access.extension {
@@ -88,7 +88,7 @@ impl Reader {
         Ok(())
     }
 
-    /// Checks that the bearer may create this user or token.
+    /// Checks that the principal may create this user or token.
     pub fn authorise_new(&self, access: &TokenSpec) -> Result<(), ApiError> {
         self.authorise_grant(access, None)
     }
@@ -155,8 +155,8 @@ impl Reader {
         self.state().nodes.get(&id).map(|node| node.address)
     }
 
-    /// The name for the token of an agent that was given none: the agent's id. If another token has it, a number follows.
-    /// Changes by the agent are signed with it.
+    /// The default name of an agent's token: the agent's id, with a numeric suffix if that is taken. The agent's
+    /// changes are attributed to it.
     pub fn default_token_name(&self, agent: &str) -> String {
         let state = self.state();
         let is_taken = |name: &str| {
@@ -181,7 +181,7 @@ impl Reader {
     }
 }
 
-/// Whoever holds an invitation can act as its user, so a shared queue or a loan is not enough.
+/// An invitation lets its holder act as the user, so a shared queue or a temporary assignment is not enough.
 pub(super) fn can_manage(state: &State, bearer: &Principal, access: &TokenSpec) -> bool {
     if bearer.scope.is_client_scope() && bearer.scope.client() != access.client.as_ref() {
         return false;

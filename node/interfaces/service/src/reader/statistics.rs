@@ -66,7 +66,7 @@ impl Reader {
         Ok(Json(list))
     }
 
-    /// The queues or clients in the bearer's scope.
+    /// The queues or clients in the principal's scope.
     pub fn subjects(&self, of: StatsGrouping) -> Vec<String> {
         let state = self.state();
         let names = strowger_analytics::statistics::subjects(&state, of).into_iter().map(|(_, name)| name);
@@ -97,7 +97,7 @@ impl Reader {
         month.ok_or_else(|| ApiError::bad_request(format!("invalid month \"{text}\""), next))
     }
 
-    /// The CDR filter for a statement's figure.
+    /// The CDR filter for one of a statement's statistics.
     pub async fn statement_calls(
         &self,
         month: BillingMonth,

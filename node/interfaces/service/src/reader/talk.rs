@@ -1,4 +1,4 @@
-//! The call, live or ended, that a desktop command writes about. Permission for it extends to its customer.
+//! The live or ended call that a desktop command updates. Permission for it extends to its customer.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ use crate::error::ApiError;
 use crate::security::access_scope::{AccessScope, ScopedResource};
 use crate::{tenant, view};
 
-/// A call that the principal may write about. Only [`Reader::writable_call`] creates one.
+/// A call that the principal may update. Only [`Reader::writable_call`] creates one.
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct WritableCall {
@@ -126,7 +126,7 @@ impl Reader {
 }
 
 fn external_number(site: &Site, row: &CdrRow) -> Option<E164> {
-    // The customer of a callback called first.
+    // A callback's customer is the original caller.
     if row.direction == Direction::In || row.callback.is_some() {
         return numbering::e164(&site.numbering, &row.from);
     }

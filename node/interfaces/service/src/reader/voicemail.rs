@@ -1,4 +1,5 @@
-//! Voicemail. An extension's is for its agent or user and administrators, a queue's for its supervisors, and a shared box also for its members.
+//! Voicemail. An extension's mailbox is accessible to its agent or user and to administrators, a queue's to its
+//! supervisors, and a shared mailbox also to its members.
 
 use axum::Json;
 use strowger_api as api;
@@ -83,7 +84,7 @@ impl Reader {
         Ok(Json(all.collect()))
     }
 
-    /// The row of a message that the bearer may hear, or of a greeting.
+    /// Finds a message or greeting that the principal may play.
     pub fn find_voicemail(&self, id: &str) -> Result<VoicemailRow, ApiError> {
         let message: Option<RecordingId> = id.parse().ok();
         let state = self.state();
@@ -96,13 +97,13 @@ impl Reader {
     }
 }
 
-/// True if the bearer has access as the box's owner or as a member.
+/// True if the principal has access as the mailbox's owner or as a member.
 fn may_hear(state: &State, bearer: &Principal, spec: &MailboxSpec) -> bool {
     let mut members = spec.members.iter().cloned().map(MailboxOwner::Extension);
     acts_for(state, bearer, &spec.owner) || members.any(|member| acts_for(state, bearer, &member))
 }
 
-/// True if the bearer may hear the messages of this extension or queue.
+/// True if the principal may play the messages of this extension or queue.
 fn acts_for(state: &State, bearer: &Principal, owner: &MailboxOwner) -> bool {
     match owner {
         _ if bearer.role == Role::Admin => true,

@@ -1,4 +1,4 @@
-//! Links with which browsers and other programs get the sound of a recording without a token.
+//! Signed links that let browsers and API clients fetch a recording's audio without a token.
 
 use strowger_model::ids::RecordingId;
 use strowger_model::security::access::Author;
@@ -12,11 +12,11 @@ use crate::limits;
 pub struct PlaybackLink {
     pub recording: RecordingId,
     pub ends_at: TimeMs,
-    /// The token with which it was made. It sees no more than that, and works no longer.
+    /// The token that issued the link. The link has that token's scope and does not outlive it.
     pub author: Author,
 }
 
-/// A token, as links and listeners name it.
+/// Identifies a token in links and playback audit keys.
 pub fn author_key(author: Author) -> String {
     match author {
         Author::Admin { renewals } => renewals.to_string(),
@@ -31,13 +31,13 @@ fn author(word: &str) -> Option<Author> {
     }
 }
 
-/// The last part of a link. Nobody can guess it, and all nodes know it.
+/// The signature that ends a link. It is unguessable, and every node can verify it.
 fn seal(vault: &Vault, words: &str) -> String {
     vault.derive_name(&format!("link to a recording {words}"))
 }
 
 impl PlaybackLink {
-    /// A link for somebody who listens now: it works for an hour.
+    /// A link for immediate playback, valid for an hour.
     pub fn new(recording: RecordingId, author: Author, now: TimeMs) -> Self {
         Self { recording, ends_at: now.plus(limits::RECORDING_LINK_MS), author }
     }
@@ -48,7 +48,8 @@ impl PlaybackLink {
         format!("/listen/{words}.{}", seal(vault, &words))
     }
 
-    /// The link whose path ends with this text. `None` if this exchange has not made it, or if its time is over.
+    /// Parses and verifies the last segment of a link's path. `None` if the signature is invalid or the link has
+    /// expired.
     pub fn verify(vault: &Vault, text: &str, now: TimeMs) -> Option<Self> {
         let (words, sealed) = text.rsplit_once('.')?;
         if !verify_secret(sealed, &secret_hash(&seal(vault, words))) {
@@ -64,7 +65,7 @@ impl PlaybackLink {
     }
 }
 
-/// The path of a link for other programs, which works until then, or until the admin token is renewed.
+/// The path of a link for API clients, valid until `expires_at` or until the admin token is renewed.
 pub fn path_until(context: &NodeContext, recording: RecordingId, ends_at: TimeMs) -> String {
     let renewals = context.state.read().meta.admin_renewals;
     let link = PlaybackLink { recording, ends_at, author: Author::Admin { renewals } };
@@ -77,7 +78,7 @@ mod tests {
 
     use super::*;
 
-    /// The part of a path that a request gives back.
+    /// The path segment that a request passes to `verify`.
     fn text(link: &PlaybackLink, vault: &Vault) -> String {
         let path = link.path(vault);
         let text = path.strip_prefix("/listen/").expect("its address");

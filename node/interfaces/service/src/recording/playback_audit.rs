@@ -1,5 +1,5 @@
-//! Recordings that somebody has begun to hear lately. A player fetches the sound in many parts, and may begin
-//! anywhere. So the first part counts, whichever it is, and the audit trail names it once an hour.
+//! Deduplicates playback audit entries. A player fetches audio in many range requests and may start anywhere, so
+//! whichever request comes first is audited, at most once an hour.
 
 use std::collections::BTreeMap;
 
@@ -8,23 +8,23 @@ use strowger_model::time::TimeMs;
 
 use crate::limits;
 
-/// When the audit trail has named each listener last. A listener is a token with a recording, or a link.
+/// When each key was last audited. A key is a token plus a recording, or a link.
 #[derive(Debug, Default)]
 pub struct PlaybackAudit(Mutex<BTreeMap<String, TimeMs>>);
 
 impl PlaybackAudit {
-    /// True if the audit trail has named this listener within the last hour.
+    /// True if this key was audited within the last hour.
     pub fn was_audited(&self, listener: &str, now: TimeMs) -> bool {
         let noted = self.0.lock();
         noted.get(listener).is_some_and(|at| is_recent(*at, now))
     }
 
-    /// The audit trail names this listener now.
+    /// Records that this key has just been audited.
     pub fn record(&self, listener: String, now: TimeMs) {
         let mut noted = self.0.lock();
         noted.retain(|_, at| is_recent(*at, now));
         if noted.len() >= limits::LISTENERS_NOTED {
-            // Some are then named once more within the hour.
+            // Some playbacks are then audited twice within the hour.
             noted.clear();
         }
         noted.insert(listener, now);

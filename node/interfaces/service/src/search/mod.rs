@@ -22,7 +22,7 @@ pub(crate) fn scope_query(scope: &AccessScope) -> Query {
     scope_attribute(scope).map_or(Query::Everything, |(field, values)| Query::one_of(field, values))
 }
 
-/// Each of those has one of these values; `None` if the scope is unrestricted.
+/// The index field and values that select a scope's rows; `None` if the scope is unrestricted.
 pub(crate) fn scope_attribute(scope: &AccessScope) -> Option<(Field, Vec<String>)> {
     if let Some(teams) = scope.teams() {
         return Some((Field::Agent, teams.agents.iter().map(ToString::to_string).collect()));

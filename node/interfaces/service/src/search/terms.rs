@@ -24,7 +24,7 @@ const SNIPPET_LEAD_CHARS: usize = 30;
 pub struct SearchTerm {
     phrase: Phrase,
     digits: Option<String>,
-    /// The same as a term of the call list.
+    /// The equivalent term for a CDR search.
     pub(crate) in_call: facets::Term,
 }
 
@@ -81,7 +81,8 @@ pub fn phrase_query(phrase: &Phrase, mask: &Mask) -> Query {
     }
 }
 
-/// Such a phrase is not looked up: candidates that hidden digits select would show in cursors and response times.
+/// True if the phrase may contain masked digits. It is then not looked up in the index: selecting candidates by masked
+/// digits would leak them through cursors and response times.
 fn may_be_masked(phrase: &Phrase, mask: &Mask) -> bool {
     if mask.shows_numbers() {
         return false;

@@ -23,7 +23,7 @@ const TEAM_LEAD: &[&str] = &[
 /// The operations on one's own login.
 const OWN_LOGIN: &[&str] = &["session", "account", "logout"];
 
-/// What an auditor reads beyond a supervisor's `GET` operations.
+/// Operations that an auditor has in addition to a supervisor's `GET` operations.
 #[rustfmt::skip]
 const AUDITOR_ALSO: &[&str] = &["audit", "site show", "token list", "certificate show", "job status", "query"];
 
@@ -40,7 +40,7 @@ fn is_listed(names: &[&str], operation: &Operation) -> bool {
 
 /// An operation's grants in terms of roles and scopes, which the API crate does not know.
 pub trait Permissions {
-    /// How far a role may use it.
+    /// The extent to which a role may use the operation.
     fn grant(&self, role: Role) -> Grant;
 
     /// True if a team lead may use it for team members.
@@ -108,7 +108,7 @@ pub fn for_command(command: &str) -> Option<&'static Operation> {
 mod tests {
     use super::*;
 
-    /// The table of the documentation, in Markdown.
+    /// The permissions table for the documentation, in Markdown.
     fn table() -> String {
         let mut text = String::from(
             "| Operation | HTTP | Supervisor | Reader | Agent | User | Team lead | Auditor |\n|---|---|---|---|---|---|---|---|\n",

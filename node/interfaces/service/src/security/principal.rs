@@ -1,7 +1,7 @@
-//! The bearer of a request: the person or program whose token it carries, with role and sight.
+//! The principal of a request: the user or API client behind its token, with a role and scope.
 //!
-//! Everything that runs within a request knows the bearer. So each command that is proposed there
-//! carries its author, and no operation can forget that.
+//! The principal is task-local, so every command proposed within a request carries its author and no handler can omit
+//! it.
 
 use std::borrow::Cow;
 use std::cell::RefCell;
@@ -29,11 +29,10 @@ use crate::clients::is_suspended;
 use crate::error::ApiError;
 use crate::idempotency;
 
-/// Fields of commands that name the thing concerned, in the order in which the audit trail shows
-/// them.
+/// Command fields that identify the target, in audit trail order.
 const SUBJECTS: [&str; 9] = ["call", "callback", "agent", "customer", "node", "hours", "extension", "trunk", "caller"];
 
-/// The person or program whose token a request carries.
+/// The user or API client whose token a request carries.
 #[derive(Clone, Debug)]
 pub struct Principal {
     /// The token.
@@ -42,11 +41,11 @@ pub struct Principal {
     pub name: String,
     pub role: Role,
     pub scope: AccessScope,
-    /// The things that it is not to see of people outside.
+    /// Masks the personal data of external parties.
     pub mask: Mask,
 }
 
-/// The operation that a request asks for, as the audit trail notes it.
+/// A request's operation, as recorded in the audit trail.
 #[derive(Clone, Debug, Default)]
 pub struct AuditedAction {
     pub what: String,
@@ -55,7 +54,7 @@ pub struct AuditedAction {
     pub reason: Option<String>,
 }
 
-/// A request that is being answered.
+/// The request being handled.
 struct Present {
     bearer: Principal,
     deed: RefCell<AuditedAction>,
@@ -65,14 +64,14 @@ tokio::task_local! {
     static PRESENT: Present;
 }
 
-/// Runs `answering` as the answer to a request of `bearer`.
+/// Runs `handler` on behalf of `principal`.
 pub async fn with_principal<T>(bearer: Principal, deed: AuditedAction, answering: impl Future<Output = T>) -> T {
     let deed = RefCell::new(deed);
     PRESENT.scope(Present { bearer, deed }, answering).await
 }
 
 impl Principal {
-    /// The bearer of the request that is being answered.
+    /// The principal of the current request.
     pub fn current() -> Result<Self, ApiError> {
         let present = PRESENT.try_with(|present| present.bearer.clone());
         present.map_err(|_| unauthorized("missing access token"))
@@ -98,20 +97,19 @@ impl Principal {
         role.as_str()
     }
 
-    /// True if lists and stories of calls may name customers: not to readers, client companies, and roles from
-    /// whom the site hides names.
+    /// True if call lists and summaries may name customers. False for readers, clients and roles with name masking.
     pub fn sees_names(&self) -> bool {
         !self.hides_customers() && !self.scope.is_client_scope()
     }
 }
 
-/// The things that the bearer of the present request sees; nothing if it carries no token.
+/// The scope of the current request's principal; empty if there is no token.
 pub fn scope() -> AccessScope {
     let bearer = Principal::current();
     bearer.map_or(AccessScope::Queues(BTreeSet::new(), std::sync::Arc::default()), |bearer| bearer.scope)
 }
 
-/// Lets work of the present request go on even if nobody awaits the answer any more.
+/// Spawns work that keeps the current principal and continues even if the request is cancelled.
 pub fn spawn_with_principal<T: Send + 'static>(
     work: impl Future<Output = T> + Send + 'static,
 ) -> tokio::task::JoinHandle<T> {
@@ -145,9 +143,9 @@ pub fn with_author(command: &Command) -> Cow<'_, Command> {
     given.map_or(Cow::Borrowed(command), Cow::Owned)
 }
 
-/// Names the thing that the present request is about, when its path does not.
+/// Sets the audit target of the current request, for operations whose path does not identify it.
 pub fn set_audit_target(thing: &str) {
-    // Outside a request there is no audit trail to name it in.
+    // Outside a request there is no audit entry.
     let _ = PRESENT.try_with(|present| thing.clone_into(&mut present.deed.borrow_mut().on));
 }
 
@@ -170,7 +168,7 @@ pub struct ForbiddenCounts(Mutex<BTreeMap<String, u64>>);
 impl ForbiddenCounts {
     fn count(&self, name: &str) {
         let mut counts = self.0.lock();
-        // Tokens that were revoked since may still be counted here.
+        // Bounds the map, which may still contain revoked tokens.
         if counts.len() > TOKENS && !counts.contains_key(name) {
             counts.clear();
         }
@@ -198,7 +196,7 @@ impl NodeContext {
         is_admin.then(|| admin(renewals))
     }
 
-    /// The bearer of an author's token; `None` if it is not valid any more.
+    /// The principal of an author's token; `None` if it is no longer valid.
     pub fn principal_for(&self, author: Author) -> Option<Principal> {
         let now = self.now();
         let state = self.state.read();
@@ -211,8 +209,8 @@ impl NodeContext {
         }
     }
 
-    /// The time for which a token is still valid unless it is revoked; `None` if it is not valid.
-    /// An event stream asks this again after every entry of the log.
+    /// The remaining lifetime of a token, barring revocation; `None` if it is invalid. Event streams recheck this after
+    /// every log entry.
     pub fn remaining_validity(&self, author: Author) -> Option<Duration> {
         let now = self.now();
         let state = self.state.read();
@@ -227,8 +225,7 @@ impl NodeContext {
         Some(left.unwrap_or(Duration::MAX))
     }
 
-    /// Checks that the bearer may use the operation of a method and path for the things that the
-    /// path names.
+    /// Checks that the principal may use the operation at a method and path on the resources in the path parameters.
     pub fn permit(
         &self,
         bearer: &Principal,
@@ -248,10 +245,10 @@ impl NodeContext {
             let what = first.map_or(path, |one| one.name);
             return Err(self.forbid(bearer, &format!("may not use `{what}`")));
         }
-        // Paths begin with the version and the kind of thing: /v1/agents/{id}.
+        // Paths start with the version and the resource kind: /v1/agents/{id}.
         let kind = path.split('/').nth(2).unwrap_or_default();
-        // Calls of others are not there for a client company: that is what each operation answers then. A
-        // refusal would tell that there is such a call.
+        // For a client, each operation reports other clients' calls as not found. A 403 here would reveal that the call
+        // exists.
         let is_judged_later = bearer.scope.is_client_scope() && kind == "calls";
         // `queue show` is a team lead's only operation on a queue, and selects from the monitored ones.
         let is_monitoring = bearer.scope.teams().is_some() && path == "/v1/queues/{name}";
@@ -267,8 +264,7 @@ impl NodeContext {
         })
     }
 
-    /// Checks that the bearer of the present request may give a command, and notes for the audit
-    /// trail which one it is.
+    /// Checks that the current principal may issue a command, and records it for the audit trail.
     pub fn permit_command(&self, action: &api::Action) -> Result<(), ApiError> {
         let bearer = Principal::current()?;
         let fields = serde_json::to_value(action).unwrap_or_default();
@@ -283,8 +279,8 @@ impl NodeContext {
         if bearer.role != Role::Admin && !is_granted && !operation.is_some_and(permits) {
             return Err(self.forbid(&bearer, &format!("may not use `{name}`")));
         }
-        // Signing in at an extension changes nothing about it. But the answer may name the agent who works
-        // there, and a client company does not know those of others.
+        // Signing in does not modify the extension, so it need not be in scope. Clients are the exception: the response
+        // may name the agent there, who may work for another client.
         let is_free = text("agent").is_some() && !bearer.scope.is_client_scope();
         let dials_from_hot_desk =
             kind == "call_dial" && text("extension").is_some_and(|extension| self.is_own_hot_desk(&bearer, extension));
@@ -308,7 +304,7 @@ impl NodeContext {
         });
         self.permit_resources(&bearer, judged)?;
         let on: Vec<&str> = subjects.iter().map(|(_, value)| *value).collect();
-        // The bearer was found above, so there is a present request.
+        // Cannot fail: the principal was found above.
         let _ = PRESENT.try_with(|present| {
             let mut deed = present.deed.borrow_mut();
             (deed.what, deed.on) = (name.to_owned(), on.join(" "));
@@ -334,7 +330,7 @@ impl NodeContext {
         self.may_auto_answer(bearer) && (bearer.scope.is_unrestricted() || is_in_scope() == Some(true))
     }
 
-    /// True if the bearer is an agent who has signed in at this extension with a PIN.
+    /// True if the principal is an agent who has signed in at this extension with a PIN.
     pub fn is_own_hot_desk(&self, bearer: &Principal, extension: &str) -> bool {
         let AccessScope::Agent(agent, _) = &bearer.scope else {
             return false;
@@ -343,7 +339,7 @@ impl NodeContext {
         state.agents.values().any(|row| row.id == *agent && row.hot_desks_at(extension))
     }
 
-    /// True for the extension at which an agent works now, or unless signed in elsewhere.
+    /// True for an agent's current or default extension.
     fn works_at(&self, agent: &AgentId, extension: &str) -> bool {
         let state = self.state.read();
         let mut rows = state.agents.values().filter(|row| row.id == *agent);
@@ -353,7 +349,7 @@ impl NodeContext {
         [now, usual].into_iter().flatten().any(|own| own.as_str() == extension)
     }
 
-    /// Refuses things that the bearer does not see.
+    /// Refuses resources outside the principal's scope.
     pub fn permit_resources<'a>(
         &self,
         bearer: &Principal,
@@ -376,7 +372,7 @@ impl NodeContext {
         }
     }
 
-    /// The refusal of something that the bearer may not do, which is counted.
+    /// Builds a 403 and counts it.
     pub fn forbid(&self, bearer: &Principal, why: &str) -> ApiError {
         self.forbidden.count(&bearer.name);
         let what = format!("token {} with role {} {why}", bearer.name, bearer.role_name());
@@ -385,16 +381,16 @@ impl NodeContext {
     }
 }
 
-/// The field as which the thing in a field of a command is judged; `None` if that is done later.
+/// The resource kind under which a command field is authorised; `None` if it is checked later.
 fn judged_as<'f>(command: &str, scope: &AccessScope, field: &'f str) -> Option<&'f str> {
     match (command, field) {
-        // The call may be over. Then its record says whose it was.
+        // The call may have ended, in which case its CDR determines ownership.
         (
             "note" | "outcome" | "offer" | "script" | "end_talk" | "key_field" | "confirm" | "lead" | "task_again"
             | "opt_out",
             "call",
         ) => None,
-        // An agent may pick up or decline a caller who still waits, and say who it is.
+        // An agent may pick up, decline or identify a caller who is still waiting.
         ("answer" | "decline" | "call_hangup" | "call_leg" | "call_customer", "call")
             if matches!(scope, AccessScope::Agent(..)) =>
         {
@@ -406,9 +402,8 @@ fn judged_as<'f>(command: &str, scope: &AccessScope, field: &'f str) -> Option<&
     }
 }
 
-/// False for a call or callback that this node does not know, or not yet: nobody judges again at the
-/// commit. False as well for an agent who would change a caller who still waits. Things that are only
-/// read have other kinds, such as `calls`.
+/// False for a call or callback that this node does not know yet, since the commit does not recheck it. Also false for
+/// an agent changing a call that is still waiting. Read-only access uses other kinds, such as `calls`.
 fn may_change(state: &State, scope: &AccessScope, kind: &str, name: &str) -> bool {
     let Ok(id) = name.parse::<CallId>() else {
         return true;
@@ -439,7 +434,7 @@ fn of_row(state: &State, row: &TokenRow) -> Principal {
         name: row.label(),
         role: row.spec.role,
         scope: AccessScope::for_token(state, row),
-        // A client company's reader also gets its cases and recordings.
+        // A client's reader also gets its cases and recordings.
         mask: Mask::for_role(state, row.spec.role)
             .hiding_content(row.spec.role == Role::Reader && row.spec.client.is_none()),
     }

@@ -1,6 +1,5 @@
-//! How many commands a token may give. Each is committed and noted in the audit trail, so that a
-//! stolen token could fill the disks of all nodes. Administrators may give any number. Clients also have a quota
-//! for requests of any kind.
+//! Per-token command rate limits. Every command is committed and audited, so a stolen token could otherwise fill the
+//! disks of all nodes. Administrators are exempt. Clients also have a quota for requests of any kind.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -19,16 +18,16 @@ use super::principal::Principal;
 use crate::NodeContext;
 use crate::error::ApiError;
 
-/// Bytes of a command. The longest that makes sense is a note, in which JSON may double each letter.
+/// Maximum command size in bytes. The longest legitimate one is a note, whose size JSON escaping may double.
 const COMMAND_BYTES: usize = 4_500;
-/// The same for the end of a talk: two notes, and a case with its fields. All answers in a script fit, too.
+/// Maximum size of a wrap-up: two notes, and a case with its fields. It also fits all answers of an agent script.
 const TALK_BYTES: usize = 30_000;
-/// An agent gives so many commands in a row, and then one each time this has passed.
+/// Burst and refill interval for an agent.
 const AGENT: (u32, Duration) = (50, Duration::from_millis(200));
-/// The same for programs and supervisors, who act for many.
+/// Burst and refill interval for API clients and supervisors, which act for many agents.
 const OTHERS: (u32, Duration) = (500, Duration::from_millis(20));
 
-/// The commands given lately, by the name of the token.
+/// Rate limit buckets, by token name.
 #[derive(SmartDefault)]
 pub struct TokenRateLimiter {
     #[default(Mutex::new(Buckets::new(TOKENS, AGENT.1)))]
@@ -40,7 +39,7 @@ pub struct TokenRateLimiter {
 }
 
 impl NodeContext {
-    /// Counts a request against the API quota of the bearer's client.
+    /// Counts a request against the API quota of the principal's client.
     pub(crate) fn count_request(&self, bearer: &Principal) -> Result<(), ApiError> {
         let Some(client) = bearer.scope.client() else {
             return Ok(());
@@ -62,10 +61,10 @@ impl NodeContext {
         Err(ApiError::new(code::API_QUOTA, what, next))
     }
 
-    /// Counts a command of the present bearer.
+    /// Counts a command of the current principal.
     ///
     /// # Errors
-    /// [`code::BUSY`] if it is one too many; [`code::BAD_REQUEST`] if it is too long.
+    /// [`code::BUSY`] if the rate limit is exceeded; [`code::BAD_REQUEST`] if the command is too large.
     pub fn count_command(&self, action: &Action) -> Result<(), ApiError> {
         let bytes = serde_json::to_vec(action).map_or(usize::MAX, |text| text.len());
         let most = match action {
@@ -77,7 +76,7 @@ impl NodeContext {
             return Err(ApiError::bad_request(what, "shorten its text fields"));
         }
         let bearer = Principal::current()?;
-        // Typing gives many, and few of them are committed.
+        // Typing sends many drafts, but debouncing commits few of them.
         let is_typed = match action {
             Action::Note { .. } => true,
             Action::EndTalk { draft, .. } => *draft == Some(true),
@@ -89,10 +88,11 @@ impl NodeContext {
         self.count_change(&bearer)
     }
 
-    /// Counts a change that a bearer makes in another way than by a command.
+    /// Counts a change against the principal's rate limit. Call it directly for changes that are not made through a
+    /// command.
     ///
     /// # Errors
-    /// [`code::BUSY`] if it is one too many.
+    /// [`code::BUSY`] if the rate limit is exceeded.
     pub fn count_change(&self, bearer: &Principal) -> Result<(), ApiError> {
         if bearer.role == Role::Admin {
             return Ok(());

@@ -1,5 +1,5 @@
-//! Asterisk's `queue_log` format, derived from CDRs and agent events. Call lines come from the facts that the
-//! statistics counted, so both agree.
+//! Asterisk's `queue_log` format, derived from CDRs and agent events. Call lines come from the counted statistics
+//! events, so both agree.
 //!
 //! A line has the time of the commit that determined it, so consecutive exports join into one ordered log.
 
@@ -34,9 +34,9 @@ use crate::view::acd::agent_name;
 
 /// Queue calls per export, which is sorted in memory at about 1 KB each.
 const CALLS_MAX: usize = 100_000;
-/// CDRs are ordered by their end. Those of calls that outlasted a period are searched for this far beyond it.
+/// CDRs are ordered by end time, so the scan extends this far past the period to find calls that outlasted it.
 const OVERRUN_MS: u64 = 86_400_000;
-/// The checkpoint trails an export by this much, so that several followers share it.
+/// The checkpoint trails an export by this much, so that several polling consumers can share it.
 const CHECKPOINT_LAG_MS: u64 = 30_000;
 
 /// The `Uniqueid` of a leg, here and in AMI.
@@ -45,29 +45,29 @@ pub fn unique_id(started_at: TimeMs, leg: LegId) -> String {
 }
 
 pub struct Export {
-    /// The times of the lines.
+    /// The time range of the exported lines.
     pub period: Range<TimeMs>,
     /// Provisional CDRs of the calls in progress.
     pub live: Vec<CdrRow>,
-    /// Members have their names instead of their interfaces.
+    /// Identify members by name instead of by interface.
     pub has_names: bool,
     /// The period selects calls by their end, with all their lines.
     pub has_whole_calls: bool,
-    /// The reader.
     pub bearer: Principal,
     pub site: Arc<Site>,
-    /// The agents in the reader's scope.
+    /// The agents in the principal's scope.
     pub agents: BTreeSet<AgentId>,
 }
 
 /// A line without its leading timestamp.
 type Line = (TimeMs, String);
 
-/// Stand for the queue positions at entry and exit until all calls are read. [`field`] removes them from values.
+/// Placeholders for the queue positions at entry and exit, replaced once all calls are read. [`sanitise_field`] strips
+/// them from values.
 const ENTRY_POSITION: &str = "\x01";
 const EXIT_POSITION: &str = "\x02";
 
-/// One stay of a caller in a queue.
+/// One entry of a caller into a queue.
 struct Stay {
     queue: QueueName,
     wait: Range<TimeMs>,
@@ -102,7 +102,7 @@ impl Export {
         Ok(with_positions(stays).into_iter().filter(is_exported).collect())
     }
 
-    /// The stays of the calls that ended within a range.
+    /// The queue entries of the calls that ended within a range.
     fn stays(&self, rows: &dyn RowsRead, ended: Range<TimeMs>) -> Result<Vec<Stay>, ApiError> {
         let mut next = ended_since(rows, ended.start, 0..u64::MAX);
         let end = ended_before(rows, ended.end, next..u64::MAX);
@@ -135,7 +135,7 @@ impl Export {
         visits.filter_map(|facts| self.stay(cdr, facts)).collect()
     }
 
-    /// The stay that the first of these facts begins.
+    /// The queue entry that starts with the first of these events.
     fn stay(&self, cdr: &CdrRow, facts: &[CountedFact]) -> Option<Stay> {
         let entered = facts.first().filter(|first| first.fact == Fact::Entered)?;
         let queue = entered.queue.as_ref().filter(|queue| self.bearer.scope.had_queue(queue, cdr.call.0))?;
@@ -169,7 +169,8 @@ impl Export {
         Some(Stay { queue: queue.clone(), wait: entered.at..cdr.ended_at, lines })
     }
 
-    /// Sign-ins, loans and pauses. Events name only the new state, so those before the period are read as well.
+    /// Sign-ins, temporary assignments and pauses. Events name only the new state, so those before the period are read
+    /// as well.
     fn agent_lines(&self, rows: &dyn RowsRead, checkpoint: &Mutex<MemberCheckpoint>) -> Vec<Line> {
         let saved = Some(checkpoint.lock().clone()).filter(|saved| saved.latest < self.period.start);
         let MemberCheckpoint { mut after, mut latest, mut members } = saved.unwrap_or_default();
@@ -224,7 +225,7 @@ impl Export {
     }
 }
 
-/// All agents' states after an event. It spares a follower from rereading a day of events for each poll.
+/// All agents' states after an event, so that a polling consumer need not reread a day of events each time.
 #[derive(Clone, Default)]
 pub struct MemberCheckpoint {
     after: Option<Vec<u8>>,
@@ -265,7 +266,7 @@ impl Member {
             _ => {}
         }
         let after = self.queues(permanent);
-        // Not ready that results from per-queue pauses does not extend to a newly joined queue.
+        // A not-ready state that results from per-queue pauses does not extend to a newly joined queue.
         if !before.is_empty()
             && after.len() > before.len()
             && before.iter().all(|queue| self.queue_pauses.contains_key(queue))
@@ -372,7 +373,7 @@ fn talk_events(cdr: &CdrRow, answer: &CountedFact, wait: Range<TimeMs>, mask: &M
     ]
 }
 
-/// When the end of a conversation was committed; a leg's own end is backdated to its BYE. The talk is counted at a
+/// When the end of a conversation was committed; a leg's own end is backdated to its BYE. Talk time is counted at a
 /// transfer or at the end of the call, which a survey postpones.
 fn talk_committed_at(cdr: &CdrRow, answer: &CountedFact, left_at: TimeMs) -> TimeMs {
     let counted = cdr.counted.iter().filter(|one| matches!(one.fact, Fact::Talked { .. }) && one.agent == answer.agent);
@@ -404,7 +405,7 @@ fn with_positions(mut stays: Vec<Stay>) -> Vec<Line> {
     lines
 }
 
-/// A value without separators: the format has no escapes.
+/// Replaces separators and control characters, since the format has no escaping.
 fn field(text: &str) -> String {
     text.replace(|letter: char| letter == '|' || letter.is_control(), " ")
 }

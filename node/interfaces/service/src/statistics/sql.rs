@@ -1,4 +1,5 @@
-//! Runs SQL on this node's reporting database: the viewer's restrictions, admission, and what a result lacks.
+//! Runs SQL on this node's reporting database, with viewer restrictions, admission control and warnings about
+//! incomplete results.
 
 use std::sync::Arc;
 
@@ -35,12 +36,12 @@ pub struct QuerySlots {
 pub enum QueryKind {
     /// `strowger query`.
     AdHoc,
-    /// The same, even during a backfill.
+    /// `strowger query`, allowed even during a backfill.
     AdHocIncomplete,
     Saved,
 }
 
-/// What a login sees of the reporting tables: no more than through the rest of the API.
+/// The login's view of the reporting tables, which exposes no more than the rest of the API.
 pub fn viewer(state: &State, role: Role, scope: &AccessScope, mask: &Mask) -> Viewer {
     let may_list = |source: &Table| match source {
         Table::Customer | Table::Interaction => ops::customer_list::OPERATION.permits(role, scope),
@@ -135,7 +136,7 @@ impl NodeContext {
     }
 }
 
-/// A restriction that changes a statement's figures in a way that its viewer would not expect.
+/// A warning if a restriction changes a query's results in a way that the viewer would not expect.
 fn restriction(table: &TableDecl, viewer: &Viewer, rows: &Rows) -> Option<String> {
     let (name, read) = (table.name, rows.reads.get(table.name)?);
     if viewer.hidden_tables.contains(name) {

@@ -1,4 +1,5 @@
-//! Where a call or chat stood at a past instant. Waits come from the facts that the statistics counted, so both agree.
+//! The state of a call or chat at a past instant. Waits come from the events that the statistics counted, so both
+//! agree.
 
 use strowger_model::call::cdr::CdrRow;
 use strowger_model::call::{Disposition, LegRole};

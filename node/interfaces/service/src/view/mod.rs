@@ -1,7 +1,7 @@
-//! Turns the state into the objects of the interface. Each figure is computed here and nowhere
-//! else, so that the console, the commands and the metrics agree.
+//! Converts the state into API objects. Every statistic is computed only here, so that the console, the CLI and the
+//! metrics agree.
 //!
-//! Pure functions: no clock, no IO. `now` is the time of the response; waiting times end there.
+//! Pure functions: no clock, no IO. `now` is the time of the response, at which wait times end.
 
 pub mod acd;
 pub mod call;

@@ -20,7 +20,7 @@ use strowger_service::NodeContext;
 use super::REMEDY;
 
 const LOCKED_ALARM: &str = "deletions locked";
-/// Between the attempts to delete a locked object.
+/// Backoff between attempts to delete a locked object.
 const LOCKED_BACKOFF: Backoff = Backoff::from_secs(2, 6 * 3_600);
 const PAGE: usize = 256;
 const PAGE_INTERVAL: Duration = Duration::from_secs(1);
@@ -37,7 +37,7 @@ struct Sweep {
     cursor: Option<Vec<u8>>,
     /// The attempts of each locked object, and when its next one is due.
     locked: BTreeMap<String, (u32, Instant)>,
-    /// The log index of an operator's last retry, which makes them all due.
+    /// The log index of the last manual retry, which makes all locked objects due.
     probe_index: u64,
 }
 

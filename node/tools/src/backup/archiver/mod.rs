@@ -1,4 +1,5 @@
-//! The jobs of the recording archive. Uploads and deletions have separate breakers, because a full bucket still deletes.
+//! The recording archive jobs. Uploads and deletions have separate circuit breakers, because a full bucket still
+//! accepts deletions.
 
 mod deletions;
 mod uploads;

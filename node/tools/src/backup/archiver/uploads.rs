@@ -30,14 +30,14 @@ use tokio::task::yield_now;
 use super::REMEDY;
 use crate::backup::limits;
 
-/// The shortest time between two reviews of the backlog.
+/// Minimum interval between backlog scans.
 const INTERVAL: Duration = Duration::from_secs(2);
 /// Covers encoding, and the store's own limits for writing and reading back.
 const TIMEOUT: Duration = Duration::from_secs(3_600);
 const PAGE: usize = 256;
 /// Due recordings tracked at once.
 const PENDING_MAX: usize = 4_096;
-/// After the end of a call, the nodes have compared their copies within this time.
+/// Replicas are reconciled within this time after a call ends.
 const SETTLED_MS: u64 = 2 * limits::RECORDING_SETTLED_MS;
 const OVERDUE_ALARM: &str = "overdue";
 
@@ -53,10 +53,10 @@ pub(super) struct Uploads {
 struct Backlog {
     /// The key of the last recording that was scanned.
     cursor: Option<Vec<u8>>,
-    /// Due recordings that may have audio on this node, and when each was found.
+    /// Due recordings that may have audio on this node, with their discovery time.
     pending: BTreeMap<RecordingId, Instant>,
     reviewed: Option<Instant>,
-    /// The name and Ogg serial of each unfinished upload, so that a retry makes no new object and tombstone.
+    /// The name and Ogg serial of each unfinished upload, so that a retry does not create another object and tombstone.
     unfinished: BTreeMap<RecordingId, (String, u32)>,
 }
 
@@ -127,7 +127,7 @@ impl Queue for Uploads {
             let mut backlog = self.backlog.lock().await;
             backlog.unfinished.remove(&id);
             if *verdict == Verdict::Done {
-                // Another node may have taken over the upload; the next review decides.
+                // Another node may have taken over the upload; the next scan decides.
                 backlog.pending.entry(id).or_insert_with(Instant::now);
             } else {
                 backlog.pending.remove(&id);
@@ -159,7 +159,7 @@ impl Uploads {
         Duration::from_millis(due.since(self.context.now()))
     }
 
-    /// Adds due recordings, whose ids rise with time. Returns when there will be more.
+    /// Adds due recordings to the backlog, in id (creation) order. Returns the time until the next one is due.
     async fn scan(&self, backlog: &mut Backlog) -> Option<Duration> {
         while backlog.pending.len() < PENDING_MAX {
             let page = self.context.cluster.rows().scan(Table::Recording, &[], backlog.cursor.as_deref(), PAGE);

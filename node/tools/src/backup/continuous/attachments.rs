@@ -21,9 +21,10 @@ use super::repository::{Repository, fields, is_damage};
 use crate::backup::restore::failed;
 
 pub(super) const DIRECTORY: &str = "attachments";
-/// How the commands that can complete an upload begin in MessagePack. Others need not be decoded.
+/// MessagePack prefixes of the commands that can complete an upload, so that other commands need not be decoded.
 const PREFIXES: [&[u8]; 2] = [b"\x81\xacConversation", b"\x81\xa5Given"];
-/// With more uploads in one segment, as after an outage, a listing lets a failed attempt resume.
+/// Above this many uploads per segment, as after an outage, the archive is listed first so that a failed attempt can
+/// resume.
 const UNLISTED_MAX: usize = 32;
 
 /// Archives the uploads that these entries complete.

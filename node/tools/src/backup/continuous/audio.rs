@@ -1,6 +1,6 @@
-//! Archives the audio that the log only refers to: the site's files, voicemail and finished recordings.
+//! Archives the audio that the log only references: the site's audio files, voicemail and finished recordings.
 //!
-//! The newest goes first, so that the initial upload of old recordings does not delay it.
+//! The newest is uploaded first, so that the initial upload of old recordings does not delay it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -111,7 +111,7 @@ struct Uploader<'a> {
 }
 
 impl Uploader<'_> {
-    /// Uploads for about one interval. Returns how many recordings it had no time for.
+    /// Uploads for about one interval. Returns the number of due recordings remaining.
     async fn round(&mut self, needed: &BTreeSet<BlobId>, interval: Duration) -> io::Result<usize> {
         let mut archived = BTreeMap::new();
         if self.listed.is_none_or(|at| at.elapsed() >= limits::AUDIO_RESCAN) {
@@ -139,7 +139,7 @@ impl Uploader<'_> {
         {
             match self.context.recordings().row(id).filter(|row| self.has_audio(row)) {
                 Some(row) if row.ended_at.is_none() || row.samples == 0 => {}
-                // The nodes that have it are down, which has its own alarm.
+                // Its replicas are down, which raises a separate alarm.
                 Some(row) if !self.upload(&row).await? => {
                     self.pending.insert(id, began + lag_max(interval));
                 }
@@ -151,13 +151,13 @@ impl Uploader<'_> {
         result.map(|_: usize| due.len())
     }
 
-    /// True if the nodes have audio of a recording, or may yet report some.
+    /// True if the nodes hold audio for the recording, or may still report some.
     fn has_audio(&self, row: &RecordingRow) -> bool {
         let is_recent = row.ended_at.is_none_or(|end| self.context.now().since(end) < limits::RECORDING_SINGLE_MS);
         row.archived().is_none() && (is_recent || row.samples > 0 && !row.copies.is_empty())
     }
 
-    /// Reads the next page of recordings, whose ids rise with time. True if more may follow.
+    /// Reads the next page of recordings, in id (creation) order. Returns true if more may follow.
     fn scan(&mut self, archived: &BTreeMap<RecordingId, Audio>) -> bool {
         let page = self.context.cluster.rows().scan(Table::Recording, &[], self.cursor.as_deref(), PAGE);
         let is_full = page.len() == PAGE;
@@ -173,7 +173,7 @@ impl Uploader<'_> {
         is_full
     }
 
-    /// False if the reachable nodes do not have all of it.
+    /// Returns false if the reachable replicas do not have the complete audio.
     async fn upload(&self, row: &RecordingRow) -> io::Result<bool> {
         let (cluster, id) = (&self.context.cluster, row.id);
         let layout = Layout::find(cluster, id).await;

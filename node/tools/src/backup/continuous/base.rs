@@ -87,7 +87,7 @@ async fn take(context: &Arc<NodeContext>, timeline: &Repository, id: u64) -> io:
     let (mut referenced, mut files) = (Vec::<u64>::new(), Vec::new());
     while let Some(rows) = copy.next().await.map_err(io::Error::other)? {
         if base.parts == 0 {
-            // It is the first table.
+            // The meta table is copied first.
             let meta = rows.find(Table::Meta, META_KEY).and_then(decode_row::<MetaRow>);
             base.point = Checkpoint::from_meta(
                 &meta.ok_or_else(|| io::Error::other("the cluster state is not initialised yet"))?,
@@ -115,7 +115,8 @@ async fn take(context: &Arc<NodeContext>, timeline: &Repository, id: u64) -> io:
     Ok(base)
 }
 
-/// Deletes what no base backup in `head` needs. `is_local` is true for recordings whose audio is still on the nodes.
+/// Deletes the objects that no base backup in `head` needs. `is_local` is true for recordings whose audio is still on
+/// the nodes.
 pub(super) fn prune(timeline: &Repository, head: &Head, is_local: impl Fn(RecordingId) -> bool) -> io::Result<()> {
     // A higher id belongs to a node that has taken over meanwhile.
     let bases = timeline

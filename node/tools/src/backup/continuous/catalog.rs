@@ -1,5 +1,5 @@
-//! What a timeline holds, judged by its head and the names of its objects: recovery windows, lost objects, and where
-//! in the log a time lies.
+//! The catalog of a timeline, built from its head and object names: recovery windows, lost objects, and the mapping
+//! from time to log position.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -77,7 +77,7 @@ pub(super) fn damaged(what: String) -> OperatorError {
 }
 
 impl Catalog {
-    /// Opens the `wanted` timeline, or the current one.
+    /// Opens the `requested` timeline, or the current one.
     pub(crate) fn open(archive: &Repository, wanted: Option<u64>) -> Result<Self, OperatorError> {
         let (current, lost) = match archive.head(None) {
             Ok(head) => (Some(head), None),
@@ -160,12 +160,12 @@ impl Catalog {
         }
     }
 
-    /// The last checkpoint. A writer may have died between a segment and the head.
+    /// The last checkpoint. It may be past the head if a writer crashed between writing a segment and the head.
     pub(super) fn last(&self) -> Checkpoint {
         self.checkpoints.values().next_back().copied().unwrap_or(self.head.point)
     }
 
-    /// The time until which the state at `point` is known to have lasted.
+    /// The latest time at which the state at `point` is known to have been current.
     pub(super) fn valid_until(&self, point: Checkpoint) -> TimeMs {
         if point == self.head.point { self.head.until } else { point.at }
     }
@@ -180,7 +180,7 @@ impl Catalog {
         self.after(index).iter().copied().filter(move |segment| segment.first <= index + 1)
     }
 
-    /// The last entry that follows `index` without a hole.
+    /// The last entry reachable from `index` without a hole.
     fn reach(&self, mut index: u64) -> u64 {
         while let Some(segment) = self.continuations(index).next() {
             index = segment.end.index;
@@ -262,7 +262,7 @@ impl Catalog {
             Target::Time(time) => time,
         };
         let points = || self.checkpoints.values().copied();
-        // Each with its distance from the last known time before the target.
+        // Candidate spans, each with its distance from the last known time before the target.
         let mut found: Vec<(u64, Span)> = Vec::new();
         for (from, to) in points().zip(points().skip(1)) {
             if (from.at..to.at).contains(&time) {
@@ -276,7 +276,7 @@ impl Catalog {
         }
         let is_inside = (points().next().unwrap_or(last).at..=self.valid_until(last)).contains(&time);
         found.retain(|(distance, _)| is_inside || *distance <= NEAR_MS);
-        // The sort is stable, so of equals the later wins: the corrected clock is the likelier to be right.
+        // The sort is stable, so the later span wins a tie: the corrected clock is more likely to be right.
         found.sort_by_key(|(distance, _)| std::cmp::Reverse(distance / NEAR_MS));
         found.into_iter().map(|(_, span)| span).collect()
     }

@@ -1,5 +1,5 @@
-//! The head of a timeline: its base backups, and how far its log reaches. It is written after the objects that it covers,
-//! so a lost tail shows. Its field names are part of the archive format.
+//! The head of a timeline: its base backups and the end of its log. It is written after the objects that it covers, so
+//! a lost tail is detectable. Its field names are part of the archive format.
 
 use serde::{Deserialize, Serialize};
 use strowger_cluster::Build;
@@ -29,7 +29,7 @@ impl Checkpoint {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Base {
     pub(super) point: Checkpoint,
-    /// Tells apart two base backups of the same entry, and rises within a timeline.
+    /// Distinguishes base backups of the same entry. Increases within a timeline.
     pub(super) id: u64,
     /// The number of objects with rows.
     pub(super) parts: u64,
@@ -56,15 +56,15 @@ pub(super) struct Head {
     pub(super) timeline: u64,
     /// The node that writes the archive.
     pub(super) writer: u64,
-    /// Rises with each write.
+    /// Incremented on each write.
     pub(super) serial: u64,
     /// The end of the archived log.
     pub(super) point: Checkpoint,
     /// The Raft id of that entry, unless it was purged.
     pub(super) entry: Option<CopyPosition>,
-    /// There was no later entry until this time.
+    /// The time up to which `point` is known to be the latest entry.
     pub(super) until: TimeMs,
-    /// How long the timeline has been written, by monotonic clocks.
+    /// Total time spent writing this timeline, by monotonic clocks.
     pub(super) running_ms: u64,
     /// Oldest first.
     pub(super) bases: Vec<Base>,

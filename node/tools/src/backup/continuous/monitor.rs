@@ -14,7 +14,7 @@ pub(super) const NEXT: &str = "check the backup storage, and that [backup] names
 /// Dropping the oldest samples can only overstate the lag.
 const SAMPLES_MAX: usize = 64;
 
-/// When this node had applied which index, for those that are not archived yet.
+/// Timestamped samples of the applied index that are not archived yet.
 #[derive(Default)]
 pub(super) struct Samples(VecDeque<(Instant, u64)>);
 
@@ -26,7 +26,7 @@ impl Samples {
         self.0.push_back((Instant::now(), index));
     }
 
-    /// Publishes what a head in the archive confirms.
+    /// Publishes the backup progress confirmed by the archived head.
     pub(super) fn confirm(&mut self, context: &NodeContext, head: Option<&Head>) {
         context.continuous_backup.send_modify(|progress| {
             let Some(progress) = progress else { return };
@@ -48,7 +48,7 @@ pub(super) fn lag_max(interval: Duration) -> Duration {
     Duration::from_secs(10) + 5 * interval
 }
 
-/// Runs beside the writer, which may hang in a request. `failure` is the writer's last error.
+/// Runs concurrently with the writer, which may hang in a request. `failure` is the writer's last error.
 pub(super) async fn run(context: &NodeContext, interval: Duration, failure: &watch::Sender<Option<String>>) {
     let mut changes = context.continuous_backup.subscribe();
     loop {

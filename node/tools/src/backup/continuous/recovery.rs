@@ -71,7 +71,8 @@ impl<'a> Recovery<'a> {
             if exported.is_some() || after.index < from.index {
                 Ok(())
             } else if is_beyond && after.index > from.index {
-                // Only applying an entry shows its time. Its writes are still pending, so the export omits them.
+                // An entry's time is known only after applying it. Its writes are still pending, so the export omits
+                // them.
                 exported = Some(export::rows(replay, AsOf::Committed, rows)?);
                 Ok(())
             } else {
@@ -99,7 +100,7 @@ impl<'a> Recovery<'a> {
         Ok(later)
     }
 
-    /// Switches to the newest intact base backup whose index `fits`, if any fits.
+    /// Switches to the newest intact base backup whose index satisfies `predicate`, if any.
     fn load(&mut self, fits: impl Fn(u64) -> bool) -> Result<(), OperatorError> {
         let (catalog, mut result) = (self.catalog, Ok(()));
         for base in catalog.head.bases.iter().rev().filter(|base| fits(base.point.index)) {
@@ -180,7 +181,7 @@ impl<'a> Recovery<'a> {
     }
 }
 
-/// Damage that the restored state does not depend on is named, but does not fail the restore.
+/// Reports damage that the restored state does not depend on as a warning, without failing the restore.
 fn warn_of_damage(result: Result<(), OperatorError>) -> Result<(), OperatorError> {
     match result {
         Err(fault) if fault.code == code::BACKUP_ARCHIVE_DAMAGED => {
@@ -220,7 +221,7 @@ impl<'a> Session<'a> {
         Checkpoint::from_meta(&self.state.read().meta)
     }
 
-    /// Replays to a checkpoint, and verifies it. `applied` gets the states before and after each entry.
+    /// Replays to a checkpoint and verifies it. `on_applied` receives the states before and after each entry.
     fn advance(
         &mut self,
         to: Checkpoint,

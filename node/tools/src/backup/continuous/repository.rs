@@ -27,7 +27,7 @@ use super::head::{FORMAT, Head};
 use crate::backup::limits;
 
 const PREFIX: &str = "strowger-";
-/// Locked objects after which the cleanup of a directory stops. Younger ones are likely locked too.
+/// Cleanup of a directory stops after this many locked objects, since newer ones are likely locked too.
 const LOCKED_MAX: usize = 64;
 const KEY_ID_CONTEXT: &str = "strowger 2026 id of a backup key";
 
@@ -116,7 +116,8 @@ impl Repository {
         self.at(directory, |directory| self.backend.list(directory))
     }
 
-    /// Deletes the objects of `directory` whose numbers are `unwanted`, including interrupted writes, oldest first.
+    /// Deletes the objects in `directory` whose numeric fields match `predicate`, including interrupted writes, oldest
+    /// first.
     pub(super) fn delete_if<const N: usize>(
         &self,
         directory: &str,

@@ -66,7 +66,7 @@ struct Writer {
     archive: Repository,
     settings: Settings,
     samples: Samples,
-    /// The head in the archive, and since when it is unchanged.
+    /// The archived head, and when it last changed.
     seen: (Option<Head>, Instant),
     /// Present while this node is the writer.
     jobs: Option<Jobs>,
@@ -92,7 +92,7 @@ impl Writer {
         };
         let context = Arc::clone(&self.context);
         let cluster = &context.cluster;
-        // First, so that a completed base backup does not lie beyond the checkpoint.
+        // Collected first, so that a completed base backup is never ahead of the checkpoint.
         self.collect_jobs();
         let (now, figures) = (context.now(), cluster.stats());
         let is_current = cluster.lease_valid() && figures.applied >= figures.last_log;
@@ -122,7 +122,7 @@ impl Writer {
         let is_confirmed = is_writer && head.serial > 0;
         head.until = if is_current { now.max(point.at) } else { point.at };
         let head = self.publish(head, point).await?;
-        // Of two nodes that take over at once, only one reads its own head in the next round.
+        // If two nodes take over concurrently, only one reads back its own head in the next round.
         if is_confirmed {
             self.start_jobs(&head);
         }
@@ -246,7 +246,7 @@ impl Writer {
         }
     }
 
-    /// Ends the jobs, whose alarms the next writer raises again if they still apply.
+    /// Aborts the jobs and clears their alarms. The next writer raises them again if they still apply.
     fn resign(&mut self) {
         self.jobs = None;
         self.context.conditions.clear(code::BACKUP_LAGS, audio::ALARM);

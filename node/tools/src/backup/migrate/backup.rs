@@ -14,7 +14,7 @@ use crate::backup::{FileHash, Manifest};
 
 const ROWS: &str = "rows";
 
-/// Returns what was written, and the operator's next step.
+/// Returns the row counts and the operator's next step.
 pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), OperatorError> {
     let (from, to) = (&options.from, &options.to);
     let mut manifest = Manifest::read_any_level(from)?;

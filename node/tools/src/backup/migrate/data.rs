@@ -16,7 +16,7 @@ use strowger_platform::secrets::{SealKey, Vault};
 use super::postcard::{self, raft};
 use super::{Counts, MigrateOptions, already_current, convert_rows, failed, unreadable, unwritable};
 
-/// Returns what was written, and the operator's next step.
+/// Returns the row counts and the operator's next step.
 pub(super) fn migrate(options: &MigrateOptions) -> Result<(Counts, String), OperatorError> {
     let (from, to) = (&options.from, &options.to);
     let mut identity = read_identity(from)?;
@@ -92,7 +92,7 @@ fn check_log(store: &RawStore, applied: u64, options: &MigrateOptions) -> Result
     Err(failed(from, &what, next))
 }
 
-/// Copies the audio files of a data directory, each checked against the hash that names it.
+/// Copies the audio files of a data directory, verifying each against its content hash.
 fn copy_blobs(from: &Path, to: &Path) -> Result<(), OperatorError> {
     let target = BlobStore::new(to.join("blobs"));
     let files = BlobStore::new(from.join("blobs")).verify_all();

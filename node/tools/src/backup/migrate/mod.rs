@@ -97,7 +97,7 @@ fn clear(target: &Path) {
     }
 }
 
-/// Converts stored rows into a rows file, the form in which a backup has them.
+/// Converts stored rows into a rows file in the backup format.
 fn convert_rows(
     rows: impl Iterator<Item = Result<strowger_model::ports::Row, String>>,
     seal: Option<&SealKey>,

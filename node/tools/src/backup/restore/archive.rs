@@ -65,7 +65,7 @@ pub(super) fn restore(options: &RestoreOptions) -> Result<(), OperatorError> {
     found(config, Restored { manifest, rows, bytes, samples, later, old_key })
 }
 
-/// For the restore of a plain backup: what the node file's archive knows of the time after the entry `since`.
+/// For a snapshot restore: reads the state after the entry `since` from the archive configured in the node file.
 pub(super) fn later_state(
     config: &NodeConfig,
     key_file: Option<&Path>,
@@ -79,7 +79,7 @@ pub(super) fn later_state(
     recovery.later_state(since)
 }
 
-/// The later state in the archive that `--erased` names.
+/// Reads the later state from the archive given with `--erased`.
 pub(super) fn named_later_state(
     options: &RestoreOptions,
     directory: &Path,

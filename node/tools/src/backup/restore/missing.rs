@@ -14,7 +14,7 @@ use strowger_platform::fault::OperatorError;
 use super::RestoreOptions;
 use crate::backup::{Manifest, attachments};
 
-/// Losses that are named; further ones are counted.
+/// The maximum number of losses listed in an error. The rest are only counted.
 const LOSSES_NAMED: usize = 20;
 
 /// Describes the attachments and voicemail that a verified snapshot backup lacks. Call recordings are optional in it.

@@ -1,6 +1,6 @@
-//! The recordings as their rows have them: whether one is kept, its key, and the nodes with its sound.
+//! The recording catalog: each row holds a recording's existence, its key and its replica locations.
 //!
-//! Without a row nothing can be heard: the key of the sound is in the row, and nowhere else.
+//! The audio key is stored only in the row, so audio without a row cannot be decrypted.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -21,16 +21,16 @@ use strowger_supervisor::task;
 use super::layout::Layout;
 use crate::recording::limits;
 
-/// The key of a recording, as a node finds it when sound is to be sealed.
+/// The state of a recording's key when audio is to be encrypted.
 pub enum KeyState {
     Known(AudioKey),
-    /// The recording has none yet, or its row cannot be read at the moment.
+    /// The recording has no key yet, or its row is temporarily unreadable.
     Awaited,
-    /// The recording was deleted, or its caller did not want it.
+    /// The recording was deleted, or the caller declined it.
     Gone,
 }
 
-/// The rows of recordings, and the vault that opens their keys. Cheap to clone.
+/// Recording rows, and the vault that decrypts their keys. Cheap to clone.
 #[derive(Clone)]
 pub struct Catalog {
     pub cluster: Cluster,
@@ -47,8 +47,8 @@ pub(super) fn read_row(rows: &dyn RowsRead, id: RecordingId) -> Option<Recording
     decode_row(&rows.get(Table::Recording, &id.0.to_be_bytes())?)
 }
 
-/// The number of snapshots that were installed here, if the rows are complete: while one is being
-/// installed, or the store fails, rows may be missing.
+/// The number of snapshots installed on this node. `None` while rows may be missing: during a snapshot install, or
+/// while the node is fenced.
 pub fn snapshot_generation(cluster: &Cluster) -> Option<u64> {
     let figures = cluster.stats();
     let is_whole = figures.snapshots_begun == figures.snapshots_installed;
@@ -73,7 +73,7 @@ impl Catalog {
     /// The audio of a recording, from the archive or the nodes. The layout is empty if there is none.
     ///
     /// # Errors
-    /// It is only in the archive, which does not deliver it.
+    /// The audio is only in the archive, and reading it failed.
     pub async fn open(&self, id: RecordingId) -> io::Result<Layout> {
         let row = self.row(id);
         let Some(object) = row.as_ref().and_then(RecordingRow::archived) else {
@@ -99,12 +99,12 @@ impl Catalog {
         read_row(&*self.cluster.rows(), id)
     }
 
-    /// The key that opens the sound of a recording; `None` if that was deleted, or has no sound.
+    /// A recording's audio key; `None` if it was deleted or has no audio.
     pub fn key(&self, id: RecordingId) -> Option<AudioKey> {
         self.vault.open_audio_key(id, &self.row(id)?.key)
     }
 
-    /// The key with which sound of a recording is to be sealed.
+    /// The key with which to encrypt a recording's audio.
     pub fn key_to_write(&self, id: RecordingId) -> KeyState {
         match self.row(id) {
             Some(row) if row.key.is_empty() => KeyState::Awaited,
@@ -117,8 +117,8 @@ impl Catalog {
         }
     }
 
-    /// Proposes new keys for those of these recordings that have none. If two nodes do so, the first
-    /// proposal counts: sound is sealed only with a key that was committed.
+    /// Proposes keys for the recordings that lack one. If two nodes race, the first proposal wins: audio is encrypted
+    /// only with a committed key.
     pub async fn propose_keys(&self, recordings: BTreeSet<RecordingId>) {
         let is_without = |id: &RecordingId| self.row(*id).is_some_and(|row| row.key.is_empty());
         let without = recordings.into_iter().filter(is_without);
@@ -129,7 +129,7 @@ impl Catalog {
         }
     }
 
-    /// Notes in the rows which recordings a node has, or has no more.
+    /// Commits which replicas a node has gained or lost.
     pub async fn commit_replicas(&self, node: NodeNumber, copies: Vec<AudioReplica>) {
         let node = NodeId(node);
         if !copies.is_empty() {
@@ -138,7 +138,7 @@ impl Catalog {
         }
     }
 
-    /// Notes that the copy of a recording that a node has is damaged. That node then repairs it.
+    /// Marks a node's replica as damaged, so that the node repairs it.
     pub async fn report_damage(&self, id: RecordingId, node: NodeNumber) {
         let row = self.row(id);
         if row.is_some_and(|row| row.copies.contains(&NodeId(node))) {
@@ -147,7 +147,7 @@ impl Catalog {
         }
     }
 
-    /// Proposes a command that is proposed again later if it was not committed.
+    /// Proposes a command and only logs a failure, since it is retried later.
     async fn propose(&self, command: &Command) {
         let deadline = limits::RECORDED_DEADLINE;
         if let Err(why) = self.commands.propose(command, deadline).await {

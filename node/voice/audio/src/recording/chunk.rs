@@ -1,7 +1,7 @@
-//! A passage as it is written on disk and sent to other nodes: a header, then the sealed sound. The header
-//! has a checksum of its own, because it is also read without the sound.
+//! The chunk format, on disk and between nodes: a header, then the encrypted audio. The header has its own checksum
+//! because it is also read without the audio.
 //!
-//! Checksums cover the sound as it is sealed. So a node can verify a passage, and copy it, without the key.
+//! Checksums cover the ciphertext, so a node can verify and replicate a chunk without the key.
 
 use serde::{Deserialize, Serialize};
 use strowger_media::PASSAGE_BYTES;
@@ -10,23 +10,23 @@ use strowger_platform::secrets::AudioKey;
 
 const MAGIC: [u8; 4] = *b"SWR1";
 const SUM: usize = 16;
-/// Bytes of magic, epoch, position and samples.
+/// Size of the header fields: magic, epoch, position and sample count.
 const PLACE: usize = 4 + 4 + 8 + 4;
-/// Bytes before the sound: the place, its checksum, and that of place and sound together.
+/// Size of the header: the fields, their checksum, and a checksum over fields and audio.
 pub const HEAD: usize = PLACE + 2 * SUM;
 pub const SILENCE: u8 = 0xd5;
-/// Bytes that a passage takes up at most.
+/// Maximum size of an encoded chunk.
 pub const BYTES: usize = HEAD + PASSAGE_BYTES + AudioKey::MORE;
 
-/// The place of a passage in its recording.
+/// The position of a chunk in its recording.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename = "Place")]
 pub struct ChunkHeader {
-    /// The epoch of the call under which it was recorded: each owner has its own.
+    /// The call's epoch at the time of recording; it changes with each owner.
     pub epoch: u32,
-    /// Samples since the recording began.
+    /// Offset from the start of the recording, in samples.
     pub at: u64,
-    /// Samples of each channel.
+    /// Samples per channel.
     pub samples: u32,
 }
 
@@ -37,7 +37,7 @@ impl ChunkHeader {
         [&MAGIC[..], &epoch, &at, &samples].concat()
     }
 
-    /// The place that stands in a header; `None` if it is damaged, or none of this recording.
+    /// Parses a header; `None` if it is corrupt or belongs to another recording.
     pub fn parse(recording: RecordingId, head: &[u8]) -> Option<Self> {
         let (place, rest) = head.split_at_checked(PLACE)?;
         if *rest.first_chunk::<SUM>()? != sum(recording, place, &[]) {
@@ -55,14 +55,14 @@ impl ChunkHeader {
         (place.bytes_of_sound() <= PASSAGE_BYTES).then_some(place)
     }
 
-    /// Bytes of its sound, both channels together.
+    /// Size of the audio, both channels included.
     fn bytes_of_sound(self) -> usize {
         let samples = usize::try_from(self.samples).unwrap_or(usize::MAX);
         samples.saturating_mul(2)
     }
 }
 
-/// A checksum. It also covers the recording, so that no passage is taken for one of another call.
+/// Also covers the recording ID, so that a chunk cannot be mistaken for one from another call.
 fn sum(recording: RecordingId, place: &[u8], sound: &[u8]) -> [u8; SUM] {
     let mut hasher = blake3::Hasher::new();
     hasher.update(&recording.0.to_be_bytes());
@@ -73,13 +73,12 @@ fn sum(recording: RecordingId, place: &[u8], sound: &[u8]) -> [u8; SUM] {
     sum
 }
 
-/// The name under which the sound of a place is sealed: at another place, or in another recording, it does
-/// not open.
+/// Binds the ciphertext to its recording and position: decryption fails anywhere else.
 fn name(recording: RecordingId, place: &[u8]) -> Vec<u8> {
     [&recording.0.to_be_bytes()[..], place].concat()
 }
 
-/// Seals a passage and writes it: a byte of sound for the first channel, one for the second, and so on.
+/// Encrypts and encodes a chunk. `audio` holds two interleaved channels, one byte per sample.
 pub fn seal(key: &AudioKey, recording: RecordingId, epoch: u32, at: u64, sound: &[u8]) -> Vec<u8> {
     let place = ChunkHeader { epoch, at, samples: u32::try_from(sound.len() / 2).unwrap_or(0) };
     let place = place.bytes();
@@ -91,7 +90,8 @@ pub fn seal(key: &AudioKey, recording: RecordingId, epoch: u32, at: u64, sound: 
     bytes
 }
 
-/// The bytes of a passage without those that follow it; `None` if it is damaged, or none of this recording.
+/// Verifies the chunk at the start of `bytes` and strips any trailing data; `None` if it is corrupt or belongs to
+/// another recording.
 pub fn verified_bytes(recording: RecordingId, bytes: &[u8]) -> Option<&[u8]> {
     let place = ChunkHeader::parse(recording, bytes)?;
     let sealed_bytes = place.bytes_of_sound().saturating_add(AudioKey::MORE);
@@ -101,13 +101,13 @@ pub fn verified_bytes(recording: RecordingId, bytes: &[u8]) -> Option<&[u8]> {
     is_whole.then_some(passage)
 }
 
-/// The sound of a passage; `None` if it is damaged, or none of this recording, or sealed with another key.
+/// Decrypts a chunk; `None` if it is corrupt, belongs to another recording or was encrypted with another key.
 pub fn open(key: &AudioKey, recording: RecordingId, bytes: &[u8]) -> Option<Vec<u8>> {
     let (head, sealed) = verified_bytes(recording, bytes)?.split_at_checked(HEAD)?;
     key.open(&name(recording, head.get(..PLACE)?), sealed)
 }
 
-/// The passages of a recording that a node has, each with its number there.
+/// The chunks of a recording that a node stores, each with its slot number in that node's file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "Passages")]
 pub struct ChunkIndex(pub Vec<(u64, ChunkHeader)>);
@@ -117,7 +117,7 @@ mod tests {
     use super::*;
     use strowger_platform::secrets::Vault;
 
-    /// A key that each call makes anew.
+    /// Generates a new key on every call.
     fn key(recording: RecordingId) -> AudioKey {
         let vault = Vault::new(|context| blake3::derive_key(context, &[7; 32]));
         let sealed = vault.new_audio_key(recording);
@@ -133,7 +133,7 @@ mod tests {
         let place = ChunkHeader { epoch: 3, at: 12_800, samples: 2 };
         assert_eq!(ChunkHeader::parse(own, &bytes), Some(place));
         assert!(!bytes.windows(4).any(|part| part == [1, 2, 3, 4]), "sealed");
-        // A file goes on behind a short passage.
+        // In a file, a short chunk is followed by padding.
         let passage = bytes.clone();
         bytes.extend([0; 9]);
         assert_eq!(verified_bytes(own, &bytes), Some(&passage[..]));

@@ -1,8 +1,8 @@
-//! One recording, put together from the passages that the nodes have.
+//! Assembles a recording from the chunks stored across the cluster.
 //!
-//! If a node died, its successor went on in a file of its own: the sound of each owner follows that of the
-//! one before. Where sound is missing there is some silence and a mark, so that a listener hears that
-//! something is left out, and does not wait for the end of a long pause.
+//! After a failover the new owner continues in its own file, so each owner's audio follows the previous owner's.
+//! Missing audio is replaced by a short silence and a marker: the listener notices the gap but does not have to sit
+//! through a long pause.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, Range};
@@ -22,72 +22,72 @@ use crate::recording::chunk::{self, ChunkHeader, ChunkIndex};
 use crate::recording::limits;
 
 pub const RATE: u64 = 8_000;
-/// A shorter gap is none: packets come late, and clocks differ by so much.
+/// Gaps up to this length are ignored as packet jitter or clock skew.
 const TOLERATED: u64 = RATE / 5;
-/// The silence that stands for a gap, at most.
+/// Maximum silence inserted for a gap.
 const SILENCE: u64 = 2 * RATE;
 
-/// Samples of an archived recording that are decoded at once.
+/// Samples of an archived recording decoded per batch.
 const DECODED: u64 = 2 * RATE;
 
 named_enum! {
-    /// The reason why sound is missing.
+    /// Why audio is missing.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum GapReason {
-        /// Another node took the call over.
+        /// The call failed over to another node.
         Takeover = "takeover",
-        /// Somebody had paused the recording, or nobody talked.
+        /// Recording was paused, or the call had no conversation.
         Pause = "pause",
-        /// No reachable replica of it is intact.
+        /// No reachable replica is intact.
         Damage = "damage",
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Gap {
-    /// Samples of the whole before it.
+    /// Offset in the assembled recording, in samples.
     pub begins: u64,
-    /// Samples that are missing; the silence may be shorter.
+    /// Number of missing samples; the inserted silence may be shorter.
     pub samples: u64,
     pub why: GapReason,
 }
 
 impl Gap {
-    /// The words that a listener reads at its mark.
+    /// The text of the gap's marker.
     pub fn label(&self) -> String {
         let seconds = self.samples.div_ceil(RATE);
         format!("{seconds} s are missing: {}", self.why.as_str())
     }
 }
 
-/// A passage in the whole. Between two there may be silence.
+/// A chunk positioned in the assembled recording. Silence may separate consecutive chunks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LayoutChunk {
-    /// Samples of the whole before it.
+    /// Offset in the assembled recording, in samples.
     pub begins: u64,
-    /// Its own samples.
+    /// Length in samples per channel.
     pub samples: u64,
-    /// The nodes that have it, each with the number of the passage there.
+    /// The nodes that store the chunk, each with its slot number on that node.
     pub copies: Vec<(NodeNumber, u64)>,
 }
 
-/// A passage's samples, and its copies as in [`LayoutChunk`].
+/// A chunk's sample count and replicas, as in [`LayoutChunk`].
 type Kept = (u64, Vec<(NodeNumber, u64)>);
 
-/// The order of a recording.
+/// The timeline of a recording.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Layout {
-    /// The passages, in order.
+    /// In playback order.
     pub parts: Vec<LayoutChunk>,
-    /// The gaps, in order.
+    /// In playback order.
     pub gaps: Vec<Gap>,
     pub samples: u64,
-    /// The source of the parts of an archived recording.
+    /// The audio source if the recording is archived.
     pub archived: Option<Arc<OpusReader>>,
 }
 
 impl Layout {
-    /// Puts together what the nodes have.
+    /// Merges the chunk lists of all nodes.
     pub fn from_chunks(found: impl IntoIterator<Item = (NodeNumber, Vec<(u64, ChunkHeader)>)>) -> Self {
         let mut known: BTreeMap<(u32, u64), Kept> = BTreeMap::new();
         let mut begun: BTreeMap<u32, u64> = BTreeMap::new();
@@ -106,7 +106,7 @@ impl Layout {
         for ((epoch, at), (samples, copies)) in known {
             let later = (Bound::Excluded(epoch), Bound::Unbounded);
             let mut later = begun.range(later).map(|(_, first)| *first);
-            // A node that was cut off recorded on until it noticed that another one had the call.
+            // A partitioned owner keeps recording until it notices the failover; drop the overlap.
             if later.any(|first| first <= at) {
                 continue;
             }
@@ -136,7 +136,7 @@ impl Layout {
         Self { parts: parts.collect(), gaps: gaps.collect(), samples: object.samples, archived: None }
     }
 
-    /// The audio of a part, interleaved. `None` if no intact copy is reachable, or the recording was deleted.
+    /// The interleaved audio of a chunk. `None` if no intact replica is reachable, or the recording was deleted.
     pub async fn audio(&self, part: &LayoutChunk, catalog: &Catalog, id: RecordingId) -> Option<Vec<u8>> {
         let Some(reader) = self.archived.clone() else {
             return part.audio(catalog, id).await;
@@ -148,7 +148,7 @@ impl Layout {
 
     /// Reads every chunk from the nodes, and adds a gap for each unreadable one.
     pub async fn mark_damage(&mut self, cluster: &Cluster, id: RecordingId) {
-        // The parts of an archived recording have no replicas, and its object is verified as a whole.
+        // The chunks of an archived recording have no replicas, and its object is verified as a whole.
         for part in &self.parts {
             if !part.copies.is_empty() && part.fetch(cluster, id).await.passage.is_none() {
                 self.gaps.push(Gap { begins: part.begins, samples: part.samples, why: GapReason::Damage });
@@ -189,7 +189,7 @@ impl Layout {
         self.samples += samples.min(SILENCE);
     }
 
-    /// True if every member answers that it has no audio of a recording. One that is down may have some.
+    /// True if every member reports that it has no audio of the recording. A member that is down may have some.
     pub async fn is_missing_everywhere(cluster: &Cluster, id: RecordingId) -> bool {
         for member in cluster.members() {
             if member.node != cluster.node() && !matches!(member.liveness, Liveness::Alive { .. }) {
@@ -204,10 +204,10 @@ impl Layout {
         true
     }
 
-    /// Asks all nodes that are there for their passages of a recording. Own copies come first.
+    /// Lists the recording's chunks on all live nodes. Local replicas come first.
     ///
-    /// Without a row that has the key nothing is found: if a recording was removed or refused, its sealed
-    /// sound is deleted only minutes later.
+    /// The layout is empty unless the row exists and has a key, because the encrypted audio of a deleted or refused
+    /// recording stays on disk for some minutes.
     pub async fn find(cluster: &Cluster, id: RecordingId) -> Self {
         let row = catalog::read_row(&*cluster.rows(), id);
         let Some(row) = row.filter(|row| !row.key.is_empty()) else {
@@ -236,7 +236,7 @@ impl Layout {
 }
 
 impl Layout {
-    /// The nodes that have every passage, as far as they say. Whether the sound is undamaged is not checked.
+    /// The nodes that list every chunk. Audio integrity is not checked.
     pub fn holders(&self) -> BTreeSet<NodeNumber> {
         let nodes = |part: &LayoutChunk| -> BTreeSet<NodeNumber> {
             let copies = part.copies.iter();
@@ -247,7 +247,7 @@ impl Layout {
         common.unwrap_or_default()
     }
 
-    /// The next stretch to be played from this sample on. It has few passages, so that it is fetched soon.
+    /// The next range to play, starting at sample `from`. It spans few chunks so that it is fetched quickly.
     pub fn playback_range(&self, from: u64) -> Range<u64> {
         let ends = self.parts.iter().map(|part| part.begins + part.samples);
         let mut ends = ends.filter(|end| *end > from);
@@ -255,19 +255,20 @@ impl Layout {
         from..end.unwrap_or(self.samples).max(from)
     }
 
-    /// The passages that a stretch needs.
+    /// The chunks that overlap a range.
     fn parts_of(&self, stretch: &Range<u64>) -> impl Iterator<Item = &LayoutChunk> {
         let (first, end) = (stretch.start, stretch.end);
         let parts = self.parts.iter();
         parts.filter(move |part| part.begins < end && part.begins + part.samples > first)
     }
 
-    /// The sound of a stretch, with both channels in one.
+    /// The audio of a range, downmixed to mono.
     pub async fn mono_audio(&self, catalog: &Catalog, id: RecordingId, stretch: &Range<u64>) -> Vec<i16> {
         self.checked_mono_audio(catalog, id, stretch).await.0
     }
 
-    /// The same, and whether every chunk was readable. An unreadable one is replaced by silence.
+    /// Like `mono_audio`, but also returns whether every chunk was readable. An unreadable chunk is replaced by
+    /// silence.
     pub async fn checked_mono_audio(
         &self,
         catalog: &Catalog,
@@ -298,17 +299,17 @@ impl Layout {
 
 #[derive(Debug, Default)]
 pub struct FetchedChunk {
-    /// The passage, sealed; `None` if no node that answers has it undamaged.
+    /// The encrypted chunk; `None` if no reachable node has an intact replica.
     pub passage: Option<Vec<u8>>,
-    /// Nodes whose copies turned out damaged, or cannot be read.
+    /// Nodes whose replica is corrupt or unreadable.
     pub damaged: Vec<NodeNumber>,
-    /// A node that has it did not answer.
+    /// A node that stores the chunk did not respond.
     pub is_awaited: bool,
 }
 
 impl FetchedChunk {
-    /// Takes in the answer of a node that has the passage; `None` if it gave none. True if its copy is undamaged:
-    /// then no other node need be asked.
+    /// Handles one node's response (`None` if it did not respond). Returns true if its replica is intact, so that no
+    /// other node needs to be queried.
     fn take_in(&mut self, id: RecordingId, node: NodeNumber, answer: Option<BlobChunk>) -> bool {
         let Some(BlobChunk(bytes)) = answer else {
             self.is_awaited = true;
@@ -331,7 +332,7 @@ impl FetchedChunk {
 }
 
 impl LayoutChunk {
-    /// Gets the passage from the first node that has it undamaged.
+    /// Fetches the chunk from the first node that has an intact replica.
     pub async fn fetch(&self, cluster: &Cluster, id: RecordingId) -> FetchedChunk {
         let mut fetched = FetchedChunk::default();
         for (node, number) in &self.copies {
@@ -348,14 +349,14 @@ impl LayoutChunk {
         let fetched = self.fetch(&catalog.cluster, id).await;
         let passage = fetched.passage?;
         for node in fetched.damaged {
-            // It can be repaired: the passage is here.
+            // An intact replica exists, so the corrupt one can be repaired.
             let catalog = catalog.clone();
             task::spawn(async move { catalog.report_damage(id, node).await });
         }
         chunk::open(&catalog.key(id)?, id, &passage)
     }
 
-    /// Silence of its length, which playback substitutes for unreadable audio.
+    /// Silence of the same length, which playback substitutes for unreadable audio.
     pub fn silence(&self) -> Vec<u8> {
         vec![chunk::SILENCE; usize::try_from(self.samples.saturating_mul(2)).unwrap_or(0)]
     }
@@ -366,7 +367,7 @@ mod tests {
     use super::*;
     use strowger_platform::secrets::Vault;
 
-    /// A passage of 1.6 seconds that begins after so many tenths of a second.
+    /// The header of a 1.6 s chunk at an offset given in tenths of a second.
     fn place(epoch: u32, tenths: u64) -> ChunkHeader {
         ChunkHeader { epoch, at: tenths * 800, samples: 12_800 }
     }
@@ -378,7 +379,7 @@ mod tests {
 
     #[test]
     fn two_owners_and_a_copy_make_one_recording() {
-        // The first node has come back; the second has the copies, and went on after 3 s.
+        // Node 1 has rejoined. Node 2 holds the replicas and resumed recording after 3 s.
         let first = numbered(&[(1, 0), (1, 16), (1, 32)]);
         let second = numbered(&[(1, 0), (1, 16), (2, 62), (2, 78)]);
         let layout = Layout::from_chunks([(2, second), (1, first)]);
@@ -420,7 +421,7 @@ mod tests {
     fn a_long_recording_is_played_in_short_stretches() {
         let hour: Vec<(u32, u64)> = (0..2_250).map(|n| (1, n * 16)).collect();
         let layout = Layout::from_chunks([(1, numbered(&hour))]);
-        // Somebody begins in the middle of a passage.
+        // Playback starts in the middle of a chunk.
         let begun = 1_000_000;
         let (mut at, mut fetched) = (begun, 0);
         while at < layout.samples {

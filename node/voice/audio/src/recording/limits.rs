@@ -1,86 +1,84 @@
-//! The limits of this crate, each with its reason, beside those that the daemon shares.
+//! This crate's limits and their rationale, in addition to those shared across the daemon.
 
 use std::time::Duration;
 
 pub use strowger_platform::limits::*;
 
-/// Passages of recordings that wait to be copied to another node: eight seconds of two hundred
-/// recordings. Further ones stay on one node, and an alarm says so.
+/// Chunks queued for replication: eight seconds of 200 recordings. On overflow, chunks stay on one node and an alarm is
+/// raised.
 pub const RECORDED_WAITING: usize = 1_024;
 
-/// Passages sent to another node at once, at most: 1 MB.
+/// Maximum chunks per replication request: 1 MB.
 pub const RECORDED_AT_ONCE: usize = 32;
 
-/// Longest wait for a node that is to keep or to give passages of recordings. Then another one is asked.
+/// Timeout for a peer to store or return chunks, after which another node is tried.
 pub const RECORDED_DEADLINE: Duration = Duration::from_secs(2);
 
-/// A node that failed to store live chunks is asked last for this long, so that its timeouts cause no backlog.
+/// A node that failed to store live chunks is tried last for this long, so that its timeouts cause no backlog.
 pub const REPLICA_RETRY: Duration = Duration::from_secs(10);
 
-/// How soon a node looks again whether a new recording has got its key.
+/// How often a node polls for the key of a new recording.
 pub const RECORDING_KEY_LOOK: Duration = Duration::from_millis(50);
 
-/// Passages of a recording that are fetched at once to be played at a phone: eight seconds.
+/// Chunks fetched per batch for playback on a phone: eight seconds.
 pub const REPLAYED_AT_ONCE: usize = 5;
 
-/// If a recording still lacks a copy after a look, or a node still has to do something for it, the node looks
-/// again after this time, then after twice as long, and so on.
+/// Initial delay of the exponential backoff for rechecking a recording that is under-replicated or has work pending on
+/// this node.
 pub const RECORDING_COMPARED: Duration = Duration::from_secs(10);
 
-/// Such a recording is looked at again after this time at the latest.
+/// Maximum delay of that backoff.
 pub const RECORDING_LACKED: Duration = Duration::from_secs(600);
 
-/// How often a node asks itself whether there is a reason to look at recordings. Without one it reads no rows.
+/// How often a node polls its replication schedule. No rows are read unless a check is due.
 pub const RECORDINGS_LOOKED: Duration = Duration::from_secs(2);
 
-/// Recordings looked at in one step: some milliseconds of work.
+/// Recordings scanned per step: a few milliseconds of work.
 pub const RECORDINGS_PER_STEP: usize = 256;
 
-/// After each step, a node rests for so many times as long as that took. So a walk through a million
-/// recordings, when nodes have joined or left, takes ten minutes, and a fiftieth of one processor. It never
-/// rests longer than `RECORDINGS_LOOKED`.
+/// After each step a node pauses for this multiple of the step's duration, up to `REPLICATION_POLL_INTERVAL`. Sweeping
+/// a million recordings after a membership change thus takes ten minutes at 2 % of a core.
 pub const RECORDINGS_REST: u32 = 50;
 
-/// How often a node checks all recordings without a reason: for copies that are missing on its disk, and for
-/// sound whose row is gone.
+/// Interval of the periodic check of all recordings, for replicas missing from the local disk and for orphaned audio
+/// whose row is gone.
 ///
-/// Both together cost less than a thousandth of one processor. These figures are estimates, not measured:
+/// Together they cost less than 0.1 % of a core. These figures are estimates, not measurements:
 ///
-/// - Copies: ten minutes at a fiftieth of a processor are 12 s of work for a million recordings. By
-///   `RECORDINGS_CHECK_REST` that is spread over seven hours, and takes 0.05 % of a processor meanwhile,
-///   however many recordings there are. With more than three million, the check takes longer than a day.
-/// - Sound without a row: a name and a row are read for each file, also some 10 µs. A million files are 10 s of
-///   work a day, or 0.01 % of a processor. One folder is searched every `RECORDINGS_SWEPT`.
+/// - Replicas: ten minutes at 2 % of a core is 12 s of work per million recordings. `FULL_CHECK_PAUSE_FACTOR` spreads
+///   that over seven hours, at 0.05 % of a core regardless of the number of recordings. Above three million, the check
+///   takes longer than a day.
+/// - Orphaned audio: each file costs a directory entry and a row lookup, also about 10 µs. A million files are 10 s of
+///   work a day, or 0.01 % of a core. One directory is scanned every `ORPHAN_SWEEP_INTERVAL`.
 pub const RECORDINGS_CHECKED: Duration = Duration::from_secs(24 * 3_600);
 
-/// In that check, a node rests after each step for so many times as long as the step took.
+/// During the full check, a node pauses after each step for this multiple of the step's duration.
 pub const RECORDINGS_CHECK_REST: u32 = 2_000;
 
-/// It never rests longer than this, because the machine may have stood still during a step.
+/// Caps that pause, because the machine may have stalled during the step.
 pub const RECORDINGS_CHECK_REST_MAX: Duration = Duration::from_secs(60);
 
-/// Pause before each recording that is compared, and before each passage that is fetched for a new copy: 1 MB
-/// in a second at most, so that calls and the log hardly notice it. A new copy of a hundred hours of
-/// recordings takes two hours.
+/// Pause before reconciling each recording and before fetching each chunk of a new replica. This limits the rate to 1
+/// MB/s, which barely affects calls or the Raft log. Re-replicating 100 hours of recordings takes two hours.
 pub const RECORDING_COPY_PAUSE: Duration = Duration::from_millis(25);
 
 /// Chunks in flight for a new replica: 200 kB, which sustains that rate up to a round trip of 200 ms.
 pub const RECORDING_COPY_WINDOW: usize = 8;
 
-/// How often a node looks whether rows of recordings are gone. If one still is at the second look, its sound
-/// is deleted: ten minutes after the row at the latest.
+/// How often a node checks for recordings whose row is gone. The audio is deleted if the row is still missing on the
+/// second check, so within ten minutes.
 pub const RECORDINGS_SWEPT: Duration = Duration::from_secs(300);
 
-/// Chunks that one step of the scrub reads: about 256 kB, like a step in the store.
+/// Chunks read per scrub step: about 256 kB, as in the store's scrub.
 pub const SCRUB_CHUNKS: usize = 10;
 
-/// The least pause after a step of the scrub, which limits it to about 5 MB/s.
+/// Minimum pause after a scrub step, which limits the scrub to about 5 MB/s.
 pub const SCRUB_PAUSE: Duration = Duration::from_millis(50);
 
-/// The pause is this many times as long as the step, so the scrub takes 2 % of a core or a disk at most.
+/// The pause as a multiple of the step's duration, which caps the scrub at 2 % of a core or a disk.
 pub const SCRUB_REST: u32 = 50;
 
-/// The longest pause, because the machine may have stalled during the step.
+/// Caps the pause, because the machine may have stalled during the step.
 pub const SCRUB_PAUSE_MAX: Duration = Duration::from_secs(2);
 
 /// Attachment data per peer request. One is in flight per transfer, so little is ever queued ahead of a log entry.
@@ -96,10 +94,10 @@ pub const ATTACHMENT_PIECE_PAUSE: Duration = Duration::from_millis(3);
 /// An attachment is synced after each chunk of this size, because an fsync of the Raft log queues behind it.
 pub const ATTACHMENT_SYNC_BYTES: usize = 512 << 10;
 
-/// An upload also asks the next voter for a replica after this time, in case one hangs.
+/// After this delay an upload also sends a replica to the next voter, in case one hangs.
 pub const ATTACHMENT_HEDGE_DELAY: Duration = Duration::from_secs(2);
 
-/// The time for one replica: the largest attachment at about 300 kB/s.
+/// Timeout for transferring one replica: the largest attachment at about 300 kB/s.
 pub const ATTACHMENT_REPLICA_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How long a peer may take to compare its attachment files with the rows. Below the CLI's request timeout.
@@ -108,5 +106,5 @@ pub const ATTACHMENT_CHECK_TIMEOUT: Duration = Duration::from_secs(8);
 /// Once a majority has an attachment, its upload waits at most this many hedge delays for a copy in another zone.
 pub const ATTACHMENT_ZONE_HEDGES: usize = 5;
 
-/// The most missing attachments that a node lists, which keeps the response under 1 MB.
+/// Maximum missing attachments that a node lists, which keeps the response under 1 MB.
 pub const ATTACHMENTS_LISTED: usize = 100_000;

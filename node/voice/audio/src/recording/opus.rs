@@ -1,6 +1,6 @@
-//! A recording as a file with Opus: two channels as in the WAV file, and a chapter behind each gap.
+//! Exports a recording as Ogg Opus: two channels as in the WAV file, with a chapter marker for each gap.
 //!
-//! The file is made while it is read. An hour has some 20 MB, a fifth of the WAV file.
+//! The file is encoded as it is streamed. An hour takes about 20 MB, a fifth of the WAV file.
 
 use std::io;
 
@@ -13,11 +13,11 @@ use tokio::sync::mpsc;
 use super::catalog::Catalog;
 use super::layout::{Gap, Layout, LayoutChunk, RATE};
 
-/// Where the bytes of a file go. An error breaks the answer off, so that nobody takes it for the whole
-/// file.
+/// The sink for the response body. An error aborts the response, so that a truncated file is not mistaken for a
+/// complete one.
 pub type OpusBodySender = mpsc::Sender<io::Result<Bytes>>;
 
-/// The gaps as comments that players show as chapters.
+/// Formats the gaps as Vorbis comments, which players show as chapters.
 fn chapters(gaps: &[Gap]) -> Vec<String> {
     let chapter = |(number, gap): (usize, &Gap)| {
         let ms = gap.begins * 1_000 / RATE;
@@ -28,11 +28,11 @@ fn chapters(gaps: &[Gap]) -> Vec<String> {
     (1..).zip(gaps).flat_map(chapter).collect()
 }
 
-/// Sends the whole file to a reader, as fast as it takes it.
+/// Streams the file, subject to the client's backpressure.
 pub async fn send(catalog: Catalog, id: RecordingId, layout: Layout, reader: OpusBodySender) {
     if let Err(why) = encode(&catalog, id, &layout, rand::random(), &reader, |part| Ok(part.silence())).await {
         tracing::error!(%id, %why, "cannot encode recording");
-        // The reader may have gone as well.
+        // The client may have disconnected too.
         let _ = reader.send(Err(why)).await;
     }
 }
@@ -42,7 +42,7 @@ pub async fn send(catalog: Catalog, id: RecordingId, layout: Layout, reader: Opu
 /// # Errors
 /// Some audio cannot be read. Unlike playback, this never substitutes silence.
 pub async fn encode_file(catalog: &Catalog, id: RecordingId, layout: &Layout, serial: u32) -> io::Result<Vec<u8>> {
-    // Room for every chunk, so that the encoder never waits.
+    // Capacity for every chunk, so that the encoder never blocks.
     let (reader, mut chunks) = mpsc::channel(layout.parts.len() + 1);
     let unreadable =
         |_: &LayoutChunk| Err(io::Error::new(io::ErrorKind::InvalidData, "some of its audio is unreadable"));
@@ -63,7 +63,7 @@ async fn encode(
     unreadable: fn(&LayoutChunk) -> io::Result<Vec<u8>>,
 ) -> io::Result<()> {
     let mut file = OpusWriter::with_comments(&chapters(&layout.gaps), serial)?;
-    // Samples of the whole before the next ones.
+    // Offset of the next sample to encode.
     let mut next = 0;
     for part in &layout.parts {
         let silent = usize::try_from(part.begins.saturating_sub(next) * 2).unwrap_or(0);
@@ -71,7 +71,7 @@ async fn encode(
         let sound = layout.audio(part, catalog, id).await.map_or_else(|| unreadable(part), Ok)?;
         let mut samples = vec![0; silent];
         samples.extend(sound.iter().map(|byte| RecordingChunk::decode_sample(*byte)));
-        // This takes milliseconds, too long for a thread that serves others as well.
+        // Encoding takes milliseconds, too long for an async worker thread.
         let encoding = task::spawn_blocking(move || {
             let bytes = file.write(&samples);
             (file, bytes)
@@ -83,7 +83,7 @@ async fn encode(
         }
     }
     let end = file.finish()?;
-    // If the reader has gone, nobody needs the end.
+    // A send error only means that the client has disconnected.
     let _ = reader.send(Ok(end.into())).await;
     Ok(())
 }

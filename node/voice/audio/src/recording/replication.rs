@@ -1,13 +1,13 @@
-//! Sees that the sound of each recording is whole on the disks of two nodes, and in two zones if there are several.
+//! Ensures that every recording has a complete replica on two nodes, in two zones if there are several.
 //!
-//! Each node looks at a recording when there is a reason (see [`crate::recording::schedule`]). When a call is over, each node
-//! that has some of its sound gets what it lacks, and notes in the row that it has all. If a row names fewer
-//! nodes of the cluster than it should, the state says which other node is to make a copy
-//! (`State::next_replica_node`). That happens when a node was removed from the cluster, or has found that its copy
-//! is damaged or missing. A node that is only off keeps its place.
+//! Each node checks a recording only when triggered (see [`crate::recording::schedule`]). After a call ends, each node
+//! that has some of its audio fetches the rest and registers its replica in the row. If a row lists too few cluster
+//! members, the state selects the node that creates another replica (`State::next_replica_node`). That happens when a
+//! node was removed from the cluster, or found its replica corrupt or missing. A node that is merely down still counts
+//! as a holder.
 //!
-//! Invariants: a copy is noted only after all of it is on the disk, each passage checked; a recording is left
-//! alone here while its call goes on, and after it was deleted.
+//! Invariants: a replica is registered only once all of it is on disk and every chunk is verified; this module does not
+//! touch a recording during its call or after its deletion.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -35,27 +35,27 @@ use crate::recording::limits;
 use crate::recording::schedule::{ReplicaScan, ReplicaStatus, ReplicaTargets, ReplicationSchedule};
 use crate::recording::writer::Recordings;
 
-/// The recordings that are compared. Each kind has a task of its own, so that the many new copies after the
-/// loss of a node do not hold up the recordings of today.
+/// Whether this node has audio of a recording to reconcile. Each case has its own task, so that bulk re-replication
+/// after a node loss does not delay new recordings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Care {
-    /// Those of which some sound is here.
+    /// This node has some of the audio.
     Present,
-    /// Those of which this node has nothing, and is to make a copy.
+    /// This node has none of it and must create a replica.
     Absent,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Duty {
     Rest,
-    /// The sound is to be compared with that of the other nodes, and what lacks here is to be copied.
+    /// Compare chunks with the other nodes and fetch the missing ones.
     Compare(Care),
-    /// The copy here was whole and is missing, which the others have to know.
+    /// The registered local replica is missing or truncated, which the other nodes need to know.
     Report,
 }
 
-/// The duty of the node `own` if its file has so many bytes (`None` without a file), and `next` is to make a
-/// copy.
+/// Decides what `local_node` must do. `bytes` is the size of its file, if any; `next` is the node selected to create a
+/// replica.
 fn duty(row: &RecordingRow, bytes: Option<u64>, (own, next): (NodeId, Option<NodeId>)) -> Duty {
     if row.archived().is_some() {
         return Duty::Rest;
@@ -72,22 +72,22 @@ fn duty(row: &RecordingRow, bytes: Option<u64>, (own, next): (NodeId, Option<Nod
     }
 }
 
-/// Nodes that have noted all sound of a recording, and now have less of it: a header is damaged, or more
-/// sound was found later.
+/// Nodes that registered a complete replica but now list less audio: a header is corrupt, or more audio was found
+/// later.
 fn short_of(row: &RecordingRow, layout: &Layout) -> Vec<NodeNumber> {
     let is_short = |node: &NodeNumber| {
         let has = |part: &&LayoutChunk| part.copies.iter().any(|(one, _)| one == node);
         let parts = layout.parts.iter().filter(has);
         let samples: u64 = parts.map(|part| part.samples).sum();
-        // A node without any does not answer, or reports that itself.
+        // A node that lists nothing is either unreachable or reports the loss itself.
         samples > 0 && samples < row.samples
     };
     let noted = row.copies.iter().map(|node| node.0);
     noted.filter(is_short).collect()
 }
 
-/// True if the row takes in that another node has so many samples. It does not if one of the `holders` has
-/// noted more: such a node is off, and to propose less would only fill the log.
+/// True if the row would accept a new replica with this many samples. It would not if one of the `holders` registered
+/// more: that node is down, and proposing less would only fill the log.
 fn is_news(row: &RecordingRow, holders: &BTreeSet<NodeId>, samples: u64) -> bool {
     holders.is_empty() || samples >= row.samples
 }
@@ -106,24 +106,24 @@ async fn paced<F: Future>(fetches: Vec<F>) -> Vec<F::Output> {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Compared {
-    /// This node has all sound safely on its disk: so many samples.
+    /// This node has a complete, durable replica with this many samples.
     Whole(u64),
-    /// Other nodes have all that there is, and need no copy here.
+    /// Other nodes have all the audio, so no local replica is needed.
     Elsewhere,
 }
 
-/// The result of a look at some recordings.
+/// The result of scanning a batch of recordings.
 #[derive(Debug, Default)]
 struct Seen {
     found: BTreeMap<RecordingId, ReplicaStatus>,
-    /// Recordings of which some sound is here, to be compared.
+    /// Recordings with local audio, to be reconciled.
     present: Vec<RecordingId>,
-    /// Recordings of which this node is to make a copy.
+    /// Recordings that need a new replica on this node.
     absent: Vec<RecordingId>,
     /// Recordings whose audio may never have reached a disk.
     unstored: Vec<RecordingRow>,
     missing: Vec<AudioReplica>,
-    /// Where the next step of the walk begins; `None` at the end.
+    /// The cursor for the next sweep step; `None` at the end.
     after: Option<Vec<u8>>,
 }
 
@@ -134,13 +134,13 @@ struct Copier {
     recordings: Arc<Recordings>,
     state: SharedState,
     conditions: NodeAlarms,
-    /// Recordings that are being compared: both tasks may come to the same one.
+    /// Recordings being reconciled, since both tasks may pick the same one.
     busy: Mutex<BTreeSet<RecordingId>>,
-    /// Recordings of which this node is to make a copy.
+    /// Recordings that need a new replica on this node.
     absent: Mutex<BTreeSet<RecordingId>>,
 }
 
-/// Looks after the copies of all recordings, for ever. The wake-ups say which rows have changed.
+/// Spawns the replication tasks. `wakes` reports which rows have changed.
 pub fn start(
     catalog: Catalog,
     recordings: Arc<Recordings>,
@@ -167,19 +167,19 @@ impl Copier {
         let mut told = Instant::now();
         let mut agenda = ReplicationSchedule::new(told);
         let mut zones = self.zones();
-        // The node does not answer for its own recordings yet.
+        // At startup the node does not serve its own recordings yet.
         tokio::time::sleep(limits::RECORDINGS_LOOKED).await;
         loop {
             let mut woken = wakes.take();
             if woken.contains(&Wake::All) {
                 self.recordings.forget_all_lost();
             }
-            // Any recording may now have all its copies in one zone.
+            // Any recording may now have all its replicas in one zone.
             if std::mem::replace(&mut zones, self.zones()) != zones {
                 woken.insert(Wake::All);
             }
             agenda.update(&woken, self.nodes(), Instant::now());
-            // After the loss of a node there is something to look at for hours.
+            // Update the alarm between scans, which continue for hours after a node loss.
             if told.elapsed() >= limits::RECORDINGS_LOOKED {
                 self.tell(agenda.under_replicated());
                 told = Instant::now();
@@ -192,7 +192,7 @@ impl Copier {
         }
     }
 
-    /// The nodes, each with whether it can make new copies.
+    /// The cluster's nodes, each with whether it accepts new replicas.
     fn nodes(&self) -> ReplicaTargets {
         let state = self.state.read();
         let nodes = state.nodes.values();
@@ -206,7 +206,7 @@ impl Copier {
         storing.map(|node| node.host.zone.clone()).collect()
     }
 
-    /// Looks at some recordings, does what this node has to do for them, and rests.
+    /// Scans a batch of recordings, does the resulting work, then pauses.
     async fn look(self: &Arc<Self>, agenda: &mut ReplicationSchedule, look: ReplicaScan) {
         let began = Instant::now();
         let is_walk = matches!(look, ReplicaScan::After(_));
@@ -228,12 +228,12 @@ impl Copier {
         let elsewhere = self.compare(Care::Present, seen.present).await;
         let done = elsewhere.into_iter().map(|id| (id, ReplicaStatus::Done));
         agenda.record_results(&done.collect(), Instant::now());
-        // The machine may have stood still meanwhile.
+        // Capped, because the machine may have stalled during the scan.
         let rest = took.saturating_mul(limits::RECORDINGS_REST);
         tokio::time::sleep(rest.min(limits::RECORDINGS_LOOKED)).await;
     }
 
-    /// Makes the new copies that this node is to make, one after the other.
+    /// Creates the new replicas assigned to this node, one at a time.
     async fn copy(self: Arc<Self>) {
         loop {
             let next = self.absent.lock().pop_first();
@@ -241,7 +241,8 @@ impl Copier {
                 tokio::time::sleep(limits::RECORDINGS_LOOKED).await;
                 continue;
             };
-            // Others may have made the copy while this one waited for its turn. That may be so for many.
+            // Another node may have created the replica while this entry was queued. Many entries may be skipped in a
+            // row, so yield.
             tokio::task::yield_now().await;
             let row = self.catalog.row(id);
             let copier = row.and_then(|row| self.state.read().next_replica_node(&row));
@@ -251,7 +252,7 @@ impl Copier {
         }
     }
 
-    /// Reads the rows of a look. Those that are gone count as done.
+    /// Reads the rows to scan. Deleted recordings count as done.
     fn rows(&self, look: ReplicaScan, seen: &mut Seen) -> Vec<RecordingRow> {
         match look {
             ReplicaScan::At(ids) => {
@@ -281,12 +282,12 @@ impl Copier {
         }
     }
 
-    /// Looks at some recordings. Blocks.
+    /// Scans a batch of recordings. Blocking.
     fn see(&self, look: ReplicaScan) -> Seen {
         let mut seen = Seen::default();
         let rows = self.rows(look, &mut seen);
         let clock = TimeMs(self.cluster.clock_ms());
-        // Files are looked at only afterwards, because the log waits for readers of the state.
+        // Files are accessed only after the lock is released, because readers of the state block log application.
         let now = self.state.read().meta.now.max(clock);
         let judged: Vec<(bool, usize, Option<NodeId>)> = {
             let state = self.state.read();
@@ -302,13 +303,13 @@ impl Copier {
         for (row, (lacks_copies, holders, next)) in rows.iter().zip(judged) {
             let since_end = row.ended_at.map(|end| now.distance(end));
             let found = match since_end {
-                // The end of its call changes the row.
+                // The row changes when the call ends, which triggers another check.
                 None => ReplicaStatus::Done,
                 Some(ms) if ms < limits::RECORDING_SETTLED_MS => ReplicaStatus::Early,
                 Some(ms) => {
                     let is_old = ms >= limits::RECORDING_SINGLE_MS;
                     let has_work = self.assign(row, next, &mut seen);
-                    // If no node has noted any sound by then, there is none.
+                    // If no node has registered a replica by then, there is no audio.
                     let is_awaited = lacks_copies && (holders > 0 || !is_old);
                     if has_work || is_awaited {
                         let is_single = lacks_copies && holders == 1 && is_old;
@@ -326,8 +327,8 @@ impl Copier {
         seen
     }
 
-    /// Adds a recording to the work of this node. False if there is nothing to do for it here. The node `next`
-    /// is to make a copy.
+    /// Queues this node's work for a recording, and returns false if there is none. `next` is the node selected to
+    /// create a replica.
     fn assign(&self, row: &RecordingRow, next: Option<NodeId>, seen: &mut Seen) -> bool {
         let bytes = self.recordings.store().file_size(row.id);
         let duty = duty(row, bytes, (NodeId(self.node), next));
@@ -340,8 +341,8 @@ impl Copier {
         duty != Duty::Rest
     }
 
-    /// Compares recordings one after the other, and notes those that are whole here then. Returns those that
-    /// need no copy here.
+    /// Reconciles recordings sequentially and registers the completed replicas. Returns those that need no local
+    /// replica.
     async fn compare(&self, care: Care, recordings: Vec<RecordingId>) -> Vec<RecordingId> {
         let (mut copies, mut elsewhere) = (Vec::new(), Vec::new());
         let mut committed = Instant::now();
@@ -368,14 +369,14 @@ impl Copier {
         elsewhere
     }
 
-    /// True if nothing has to be copied to this node: other nodes have all that there is.
+    /// True if other nodes have all the audio, so that this node needs no replica.
     fn is_safe_elsewhere(&self, care: Care, row: &RecordingRow, layout: &Layout) -> bool {
         let mut others = layout.holders();
         others.remove(&self.node);
         let state = self.state.read();
         let noted = state.replica_nodes(row);
-        // If enough nodes have noted that they have all, one of them may be off: any other tells whether
-        // this node has something that they lack.
+        // With enough registered replicas, one holder may be down: any other shows whether this node has audio that
+        // they lack.
         let is_noted = others.iter().any(|node| noted.contains(&NodeId(*node)));
         let will_be_noted = care == Care::Absent
             && others.len() >= RECORDING_COPIES
@@ -383,8 +384,8 @@ impl Copier {
         will_be_noted || (is_noted && !state.is_under_replicated(row))
     }
 
-    /// Gets the sound of a recording that this node lacks. `None` if that is noted already, or not possible
-    /// now: a node that has more may be off.
+    /// Fetches the chunks that this node lacks. `None` if its replica is already registered, or cannot be completed
+    /// now: a node with more audio may be down.
     async fn complete(&self, care: Care, id: RecordingId) -> Option<Compared> {
         let row = self.catalog.row(id)?;
         if row.copies.contains(&NodeId(self.node)) || row.archived().is_some() {
@@ -431,9 +432,8 @@ impl Copier {
         is_noted.then_some(Compared::Whole(samples))
     }
 
-    /// Stores a fetched chunk, over the damaged one with this number, if there is one.
-    /// Returns whether it is here then; `None` if the whole recording is to be left alone: it was deleted, the
-    /// disk takes nothing, or a node that has the passage does not answer.
+    /// Stores a fetched chunk, overwriting the corrupt `slot` if given. Returns whether it was stored, or `None` to
+    /// abandon the recording: it was deleted, the disk is full or failing, or a node that has the chunk is unreachable.
     async fn store(&self, id: RecordingId, fetched: FetchedChunk, number: Option<u64>) -> Option<bool> {
         if !self.recordings.has_disk_space() || !catalog::row_exists(&*self.cluster.rows(), id) {
             return None;
@@ -459,7 +459,7 @@ impl Copier {
         work.await.ok()
     }
 
-    /// The leader tells operators how many recordings have only one copy.
+    /// On the leader, raises an alarm with the number of recordings that have only one replica.
     fn tell(&self, single: usize) {
         if single == 0 || self.cluster.leader() != Some(self.node) {
             return self.conditions.clear(code::RECORDINGS_UNCOPIED, "");
@@ -480,7 +480,7 @@ mod tests {
     use super::*;
     use crate::recording::chunk::ChunkHeader;
 
-    /// A recording of 100 samples, with the nodes that have noted all of it.
+    /// A recording of 100 samples with registered replicas on the given nodes.
     fn row(copies: &[u64]) -> RecordingRow {
         RecordingRow {
             id: RecordingId(1),
@@ -522,7 +522,7 @@ mod tests {
     fn a_node_knows_its_duty_for_a_recording() {
         let own = NodeId(1);
         let (present, absent) = (Duty::Compare(Care::Present), Duty::Compare(Care::Absent));
-        // Nodes with whole copies, bytes of the file here, the next copier.
+        // Registered replicas, local file size, next replica node.
         for (copies, bytes, next, expected) in [
             (&[1, 2][..], Some(300), None, Duty::Rest),
             (&[1, 2], None, None, Duty::Report),
@@ -545,7 +545,7 @@ mod tests {
         };
         let found = [(1, passages(&[0, 50])), (2, passages(&[0])), (3, passages(&[50]))];
         let layout = Layout::from_chunks(found);
-        // The third has noted nothing, and the fourth does not answer.
+        // Node 3 has no registered replica, and node 4 does not respond.
         assert_eq!(short_of(&row(&[1, 2, 4]), &layout), [2]);
     }
 
@@ -556,7 +556,7 @@ mod tests {
             (&holder, 99, false),
             (&holder, 100, true),
             (&holder, 101, true),
-            // The node that had more was removed from the cluster.
+            // The node with more audio was removed from the cluster.
             (&BTreeSet::new(), 99, true),
         ] {
             let is_news = is_news(&row(&[2]), holders, samples);

@@ -1,12 +1,11 @@
-//! The recordings that a node has to look at, and when.
+//! Schedules a node's replica checks.
 //!
-//! A recording gets here when its row changes: its call is over, a node has noted that it has all sound, or that
-//! its copy is damaged or missing. A walk through all rows finds the others that lack something. A recording
-//! stays until a look finds nothing left to do. So an exchange at rest reads no rows, however many recordings it
-//! keeps.
+//! A recording is scheduled when its row changes: its call ends, or a node registers a replica or reports one as
+//! corrupt or missing. A sweep of all rows finds any other recordings that need work. A recording stays scheduled until
+//! a check finds nothing left to do, so an idle system reads no rows, however many recordings it stores.
 //!
-//! A walk has a reason too: the node has started, others have joined or left, or a snapshot was installed.
-//! Without any, there is a slow one once a day: it finds files that are missing on this node's disk.
+//! A sweep is triggered by node startup, a membership change or a snapshot install. Otherwise a slow sweep runs once a
+//! day to find files that are missing from the local disk.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -17,31 +16,31 @@ use strowger_state::Wake;
 
 use crate::recording::limits;
 
-/// A changed row is looked at after this time. By then its call is settled, and the other nodes have noted
-/// their copies too.
+/// Delay before a changed row is checked. By then the call has settled and the other nodes have registered their
+/// replicas too.
 const SETTLED: Duration = Duration::from_millis(limits::RECORDING_SETTLED_MS);
 
-/// The nodes of the cluster, each with whether it can make new copies now.
+/// The cluster's nodes, each with whether it currently accepts new replicas.
 pub type ReplicaTargets = BTreeMap<NodeId, bool>;
 
-/// The recordings of one look.
+/// The recordings to check in one step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ReplicaScan {
     At(Vec<RecordingId>),
-    /// The next ones of a walk, after this key; from the first one on if there is none.
+    /// The next batch of a sweep, after this key; `None` starts from the beginning.
     After(Option<Vec<u8>>),
 }
 
-/// The result of a look at a recording.
+/// The result of checking a recording.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReplicaStatus {
     /// Nothing is left to do until its row changes.
     Done,
-    /// Its call has ended only now.
+    /// The call ended too recently.
     Early,
-    /// It lacks a copy, or this node has something to do for it.
+    /// Under-replicated, or this node has work to do for it.
     Open {
-        /// It has had only one copy for a while.
+        /// It has had only one replica for longer than the grace period.
         is_single: bool,
     },
 }
@@ -49,7 +48,7 @@ pub enum ReplicaStatus {
 #[derive(Debug)]
 struct Turn {
     at: Instant,
-    /// Checks that left it open, for the backoff.
+    /// Checks that left it pending, for the backoff.
     retries: u32,
     is_single: bool,
 }
@@ -60,7 +59,7 @@ impl Turn {
     }
 }
 
-/// A walk through the rows of all recordings.
+/// A sweep over all recording rows.
 #[derive(Debug)]
 struct Walk {
     /// The last key that was read.
@@ -70,23 +69,22 @@ struct Walk {
     is_slow: bool,
 }
 
-/// The recordings that a node has to look at. While many lack a copy, each takes some 70 bytes here.
+/// The recordings that a node has to check. Each pending one takes about 70 bytes.
 #[derive(Debug)]
 pub struct ReplicationSchedule {
     open: BTreeMap<RecordingId, Turn>,
     walk: Option<Walk>,
-    /// When the last walk began.
     walked_at: Instant,
     nodes: ReplicaTargets,
 }
 
 impl ReplicationSchedule {
-    /// An empty agenda. The first nodes that it is told of are a reason for a walk.
+    /// An empty schedule. The first update with a list of nodes triggers a sweep.
     pub fn new(now: Instant) -> Self {
         Self { open: BTreeMap::new(), walk: None, walked_at: now, nodes: ReplicaTargets::new() }
     }
 
-    /// Takes in the reasons to look at recordings: rows that have changed, and the nodes as they are now.
+    /// Schedules checks in response to changed rows and the current membership.
     pub fn update(&mut self, woken: &BTreeSet<Wake>, nodes: ReplicaTargets, now: Instant) {
         let is_urgent = woken.contains(&Wake::All) || !nodes.keys().eq(self.nodes.keys());
         let since = now.duration_since(self.walked_at);
@@ -96,7 +94,7 @@ impl ReplicationSchedule {
             self.walk = Some(Walk { after: None, at: now, is_slow: !is_urgent });
         }
         if nodes != self.nodes {
-            // A node may be back, or a disk may have room again.
+            // A node may have recovered, or a disk may have free space again.
             for turn in self.open.values_mut() {
                 (turn.at, turn.retries) = (now, 0);
             }
@@ -111,8 +109,8 @@ impl ReplicationSchedule {
         }
     }
 
-    /// The look that is due now, if there is one. The newest recordings come first, and the walk last. But it
-    /// does not wait for long: if very many recordings lack a copy, some are always due.
+    /// The scan that is due, if any. The newest recordings come first and the sweep last. An overdue sweep takes
+    /// priority, or it would starve when many recordings are under-replicated.
     pub fn next_scan(&self, now: Instant) -> Option<ReplicaScan> {
         let walk = self.walk.as_ref().filter(|walk| walk.at <= now);
         let waits = walk.map(|walk| now.duration_since(walk.at));
@@ -126,7 +124,7 @@ impl ReplicationSchedule {
         if due.is_empty() { step } else { Some(ReplicaScan::At(due)) }
     }
 
-    /// Notes what a look has found. A recording that stays open is left alone for twice as long each time.
+    /// Records the results of a scan. A recording that stays pending is rechecked with exponential backoff.
     pub fn record_results(&mut self, found: &BTreeMap<RecordingId, ReplicaStatus>, now: Instant) {
         for (id, found) in found {
             match *found {
@@ -147,7 +145,7 @@ impl ReplicationSchedule {
         }
     }
 
-    /// Notes a step of the walk: the last key that was read, or `None` at the end, and how long that took.
+    /// Records a sweep step: the last key read (`None` at the end) and the step's duration.
     pub fn advance_sweep(&mut self, after: Option<Vec<u8>>, took: Duration, now: Instant) {
         if after.is_none() {
             self.walk = None;
@@ -161,7 +159,7 @@ impl ReplicationSchedule {
         }
     }
 
-    /// Recordings that have had only one copy for a while.
+    /// The number of recordings that have had only one replica for longer than the grace period.
     pub fn under_replicated(&self) -> usize {
         self.open.values().filter(|turn| turn.is_single).count()
     }
@@ -177,12 +175,12 @@ mod tests {
         Duration::from_secs(count)
     }
 
-    /// Two nodes, of which the second can make copies or not.
+    /// Two nodes; the argument sets whether the second accepts replicas.
     fn nodes(is_fit: bool) -> ReplicaTargets {
         ReplicaTargets::from([(NodeId(1), true), (NodeId(2), is_fit)])
     }
 
-    /// An agenda whose first walk is over.
+    /// A schedule whose initial sweep has finished.
     fn at_rest(now: Instant) -> ReplicationSchedule {
         let mut agenda = ReplicationSchedule::new(now);
         agenda.update(&BTreeSet::new(), nodes(true), now);
@@ -205,7 +203,7 @@ mod tests {
         let now = start + day;
         agenda.update(&BTreeSet::new(), nodes(true), now);
         assert_eq!(agenda.next_scan(now), Some(ReplicaScan::After(None)));
-        // A thousandth of a core is the most that the check may cost.
+        // The check may use at most 0.1 % of a core.
         let took = Duration::from_millis(3);
         agenda.advance_sweep(Some(vec![1]), took, now);
         assert_eq!(agenda.next_scan(now + took * 1_000), None);

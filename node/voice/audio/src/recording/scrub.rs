@@ -1,6 +1,6 @@
-//! Verifies this node's replica of a recording, and replaces damaged chunks from other nodes.
+//! Verifies this node's replica of a recording, and replaces corrupt chunks from other nodes.
 //!
-//! The row is left alone, so that audio which nobody has any more stays known as missing.
+//! The row is not changed, so that audio lost on every node is still reported as missing.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -60,13 +60,13 @@ pub async fn verify(catalog: &Catalog, recordings: &Arc<Recordings>, id: Recordi
     is_repaired
 }
 
-/// Paces the scrub, after a step that started at `began`.
+/// Paces the scrub after a step that began at `started`.
 pub async fn throttle(began: Instant) {
     let rest = began.elapsed().saturating_mul(limits::SCRUB_REST);
     tokio::time::sleep(rest.clamp(limits::SCRUB_PAUSE, limits::SCRUB_PAUSE_MAX)).await;
 }
 
-/// The numbers of the intact local chunks, and the samples that they cover.
+/// The slot numbers of the intact local chunks, and the samples that they cover.
 async fn read(recordings: &Arc<Recordings>, id: RecordingId) -> (BTreeSet<u64>, u64) {
     let own = Arc::clone(recordings);
     let all = blocking(move || own.store().chunks(id)).await;

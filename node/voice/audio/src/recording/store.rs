@@ -1,7 +1,7 @@
-//! The files of recordings and attachments on this node: one for each, in folders by age.
+//! This node's recording and attachment files: one file each, in directories by age.
 //!
-//! A passage always begins at a multiple of [`chunk::BYTES`]. So one that was cut off by the end of
-//! the machine spoils none behind it, and nothing has to be repaired before a file goes on.
+//! A chunk always starts at a multiple of [`chunk::MAX_BYTES`]. A write torn by a crash therefore cannot corrupt later
+//! chunks, and a file needs no repair before it is appended to.
 
 use std::collections::BTreeSet;
 use std::fs::{File, OpenOptions};
@@ -17,7 +17,7 @@ use strowger_platform::secrets::AudioKey;
 
 use crate::recording::chunk::{self, ChunkHeader};
 
-/// Bits of a log index by which recordings share a folder: some days of a busy exchange.
+/// Files whose log indexes differ only in this many low bits share a directory: a few days on a busy system.
 const FOLDER_BITS: u32 = 20;
 const STEP: u64 = chunk::BYTES as u64;
 
@@ -50,7 +50,7 @@ impl FileId for AttachmentId {
 #[derive(Debug)]
 pub struct FileStore<I> {
     pub(crate) folder: PathBuf,
-    /// Passages are written one at a time: those of other nodes and our own may be for one file.
+    /// Serialises writes, since local and replicated chunks may go to the same file.
     writing: Mutex<()>,
     id: PhantomData<I>,
 }
@@ -58,7 +58,7 @@ pub struct FileStore<I> {
 pub type Store = FileStore<RecordingId>;
 
 impl<I: FileId> FileStore<I> {
-    /// The files in a data directory. Their folder is created when first needed.
+    /// Opens the store under a data directory. Its subdirectory is created on first use.
     pub fn new(data: &Path) -> Self {
         Self { folder: data.join(I::DIRECTORY), writing: Mutex::new(()), id: PhantomData }
     }
@@ -80,12 +80,12 @@ impl<I: FileId> FileStore<I> {
 }
 
 impl Store {
-    /// Adds a passage to a recording. Blocks while it writes.
+    /// Appends a chunk to a recording. Blocking.
     pub fn add(&self, id: RecordingId, passage: &[u8]) -> io::Result<()> {
         self.write(id, None, passage)
     }
 
-    /// Writes a passage over the damaged one with this number. Blocks while it writes.
+    /// Overwrites the corrupt chunk in `slot`. Blocking.
     pub fn replace(&self, id: RecordingId, number: u64, passage: &[u8]) -> io::Result<()> {
         self.write(id, Some(number), passage)
     }
@@ -116,21 +116,21 @@ impl Store {
         file.write_all_at(passage, number.unwrap_or(end).saturating_mul(STEP))
     }
 
-    /// Waits until all that was written of a recording is on the disk, also if the power fails.
+    /// Makes everything written to a recording durable.
     ///
     /// # Errors
-    /// When the disk does not take it, or nothing of the recording is here.
+    /// The fsync fails, or this node has no file for the recording.
     pub fn sync(&self, id: RecordingId) -> io::Result<()> {
         let path = self.path(id);
         File::open(&path)?.sync_all()?;
-        // The names of a new file and of its folder.
+        // Persist the directory entries of a new file and of its directory.
         for folder in path.ancestors().skip(1).take(2) {
             File::open(folder)?.sync_all()?;
         }
         Ok(())
     }
 
-    /// The numbers of the passages whose sound is damaged. Reads the whole file.
+    /// The slot numbers of the chunks with corrupt audio. Reads the whole file.
     pub fn damaged_chunks(&self, id: RecordingId) -> BTreeSet<u64> {
         let is_whole = |number: u64| {
             let passage = self.read_chunk(id, number);
@@ -140,8 +140,7 @@ impl Store {
         numbers.filter(|number| !is_whole(*number)).collect()
     }
 
-    /// The passages of a recording that are here, in the order in which they came. The number of each is
-    /// its place in this list of the file, damaged ones counted as well.
+    /// The local chunks of a recording in arrival order, each with its slot number. Corrupt chunks also occupy a slot.
     pub fn chunks(&self, id: RecordingId) -> Vec<(u64, ChunkHeader)> {
         let Ok(file) = File::open(self.path(id)) else {
             return Vec::new();
@@ -155,7 +154,7 @@ impl Store {
         (0..length.div_ceil(STEP)).filter_map(place).collect()
     }
 
-    /// The passage with this number, not checked; `None` if it is not here.
+    /// Reads the chunk in `slot` without verifying it; `None` if it does not exist.
     pub fn read_chunk(&self, id: RecordingId, number: u64) -> Option<Vec<u8>> {
         let file = File::open(self.path(id)).ok()?;
         let length = file.metadata().ok()?.len();
@@ -166,7 +165,7 @@ impl Store {
         Some(passage)
     }
 
-    /// The recordings of which something is in one of these folders.
+    /// The recordings that have a file in `dir`.
     pub fn list_dir(folder: &Path) -> Vec<RecordingId> {
         let files = std::fs::read_dir(folder).into_iter().flatten().flatten();
         files.filter_map(|file| file.file_name().to_str()?.parse().ok()).collect()
@@ -178,7 +177,7 @@ impl Store {
         if let Err(why) = std::fs::remove_file(&path) {
             tracing::warn!(%id, %why, "cannot delete recording");
         }
-        // It stays as long as other recordings are in it.
+        // Fails harmlessly while the directory holds other recordings.
         let _ = std::fs::remove_dir(path.parent().unwrap_or(&self.folder));
     }
 }

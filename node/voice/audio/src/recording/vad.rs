@@ -1,7 +1,7 @@
 //! Voice activity detection for voicemail and IVR recordings.
 //!
-//! A fixed threshold cannot separate a quiet talker from a noisy line. Noise and hum are stationary, though, so speech is
-//! whatever rises above the recording's own noise floor for a syllable. Doubtful audio counts as speech.
+//! A fixed threshold cannot separate a quiet talker from a noisy line. Noise and hum are stationary, though, so speech
+//! is whatever rises above the recording's own noise floor for a syllable. Ambiguous audio counts as speech.
 
 use strowger_media::RecordingChunk;
 use strowger_model::ids::RecordingId;
@@ -19,9 +19,9 @@ const LOUD: f64 = 1e6;
 const MARGIN: f64 = 2.5;
 /// Frames in a syllable, of which one may be lost or weak. A click is shorter.
 const SYLLABLE: usize = 5;
-/// Audible frames that are too many for a single word.
+/// Audible frames needed to estimate a noise floor: more than a single word has.
 const FLOOR_FRAMES: usize = 100;
-/// The recorder starts and stops a little apart from the commits. More missing audio than this could hold a word.
+/// Recording starts and stops slightly out of step with the commits. More missing audio than this could contain a word.
 const MISSING_MAX: u64 = RATE / 2;
 
 /// What a recording contains.

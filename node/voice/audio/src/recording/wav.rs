@@ -1,7 +1,7 @@
-//! A recording as a WAV file: two channels of 16 bits, with a mark at each gap. A message has one channel.
+//! Exports a recording as 16-bit stereo WAV with a cue point at each gap. Voicemail is mono.
 //!
-//! The file is made while it is read, in any part, so that a player can go to any place at once and a
-//! long recording takes no memory.
+//! Any byte range is generated on demand, so that players can seek immediately and a long recording is never held in
+//! memory.
 
 use std::convert::Infallible;
 
@@ -14,9 +14,8 @@ use super::catalog::Catalog;
 use super::layout::{Gap, Layout, RATE};
 use crate::recording::chunk;
 
-/// Bytes before the sound.
 const HEAD: u64 = 44;
-/// Bytes of a sample of both channels.
+/// Size of one stereo frame.
 const FRAME: u64 = 4;
 
 pub type WavBodySender = mpsc::Sender<Result<Bytes, Infallible>>;
@@ -35,12 +34,12 @@ fn chunk(name: &[u8; 4], content: &[u8]) -> Vec<u8> {
     let mut chunk = name.to_vec();
     chunk.extend(number(content.len() as u64));
     chunk.extend(content);
-    // The next one begins at an even place.
+    // RIFF chunks are word-aligned.
     chunk.resize(chunk.len().next_multiple_of(2), 0);
     chunk
 }
 
-/// The beginning of a file with so many samples and this end.
+/// The header of a file with `samples` frames, followed by `trailer`.
 fn head(samples: u64, tail: &[u8]) -> Vec<u8> {
     let sound = samples * FRAME;
     let mut head = b"RIFF".to_vec();
@@ -51,14 +50,14 @@ fn head(samples: u64, tail: &[u8]) -> Vec<u8> {
     head.extend([1, 0, 2, 0]);
     head.extend(number(RATE));
     head.extend(number(RATE * FRAME));
-    // Bytes of both samples, bits of one.
+    // Block align and bits per sample.
     head.extend([4, 0, 16, 0]);
     head.extend(b"data");
     head.extend(number(sound));
     head
 }
 
-/// The end of a file: a mark for each gap, with its words.
+/// The chunks after the audio: a labelled cue point for each gap.
 fn tail(gaps: &[Gap]) -> Vec<u8> {
     if gaps.is_empty() {
         return Vec::new();
@@ -77,15 +76,15 @@ fn tail(gaps: &[Gap]) -> Vec<u8> {
     [chunk(b"cue ", &marks), chunk(b"LIST", &labels)].concat()
 }
 
-/// The samples of a passage as a file has them.
+/// Decodes A-law to little-endian 16-bit PCM.
 fn pcm(sound: &[u8]) -> Vec<u8> {
     let samples = sound.iter().map(|byte| RecordingChunk::decode_sample(*byte));
     samples.flat_map(i16::to_le_bytes).collect()
 }
 
-/// A stretch of a file, on its way to a reader.
+/// Streams one byte range of the file to the client.
 struct Cut {
-    /// Bytes of the file before the next ones.
+    /// File offset of the next byte.
     at: u64,
     from: u64,
     to: u64,
@@ -93,7 +92,8 @@ struct Cut {
 }
 
 impl Cut {
-    /// Passes on what belongs to the stretch. False if nothing more does, or the reader has gone.
+    /// Sends the part of `bytes` that is within the range. Returns false once the range is complete or the client has
+    /// disconnected.
     async fn give(&mut self, mut bytes: Vec<u8>) -> bool {
         let end = self.at + bytes.len() as u64;
         let within = |place: u64| usize::try_from(place.saturating_sub(self.at)).unwrap_or(0);
@@ -112,26 +112,25 @@ impl Wav {
         Ok((!layout.parts.is_empty()).then_some(Self { catalog, id, layout }))
     }
 
-    /// Bytes of the whole file.
     pub fn file_size(&self) -> u64 {
         HEAD + self.layout.samples * FRAME + tail(&self.layout.gaps).len() as u64
     }
 
-    /// The whole file with one channel: somebody has spoken alone, and not for long.
+    /// The whole file in mono, for short recordings of a single speaker.
     pub async fn mono(self) -> Vec<u8> {
         let all = 0..self.layout.samples;
         let sound = self.layout.mono_audio(&self.catalog, self.id, &all).await;
         Clip::from_pcm(sound).to_wav()
     }
 
-    /// Sends the bytes of the file in this range to a reader, as fast as it takes them.
+    /// Streams this byte range of the file, subject to the client's backpressure.
     pub async fn send(self, (from, to): (u64, u64), reader: WavBodySender) {
         let end = tail(&self.layout.gaps);
         let mut cut = Cut { at: 0, from, to, reader };
         if !cut.give(head(self.layout.samples, &end)).await {
             return;
         }
-        // Samples of the whole before the next ones.
+        // Seek to the first sample in the range.
         let first = from.saturating_sub(HEAD) / FRAME;
         let mut next = first.min(self.layout.samples);
         cut.at = HEAD + next * FRAME;

@@ -1,10 +1,10 @@
-//! Writes what this node records, and gives a copy of each passage to another node.
+//! Writes this node's recordings and replicates each chunk to another node.
 //!
-//! The recorder of the media engine never waits for this, and calls never do: if the disk is full or
-//! slow, passages are lost and an alarm says so. If only this disk is full, the copies are still there.
+//! Neither the media engine's recorder nor a call ever blocks on this: if the disk is full or slow, chunks are dropped
+//! and an alarm is raised. If only the local disk is full, the replicas survive.
 //!
-//! Sound is sealed before it is written or sent. A recording gets its key with its first passage; until that
-//! is committed, the passages wait in memory.
+//! Audio is encrypted before it is written or sent. A recording's key is created with its first chunk; chunks are
+//! buffered in memory until the key is committed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -36,37 +36,37 @@ use crate::recording::chunk;
 use crate::recording::limits;
 use crate::recording::vad::Detector;
 
-/// Mean of the samples above which the silence timeout restarts. Below it, the VAD decides.
+/// Mean amplitude above which the silence timeout restarts. Below it, the VAD decides.
 const QUIET: u64 = 100;
 
-/// The key under which the media engine records a call for its present owner.
+/// The key under which the media engine records a call for its current owner.
 pub fn recording_key(recording: RecordingId, epoch: u32) -> RecordingKey {
     RecordingKey((u128::from(recording.0) << 32) | u128::from(epoch))
 }
 
-/// The recording and epoch of such a key.
+/// The inverse of [`recording_key`].
 fn read_key(key: RecordingKey) -> (RecordingId, u32) {
     let epoch = u32::try_from(key.0 & u128::from(u32::MAX)).unwrap_or(0);
     let recording = u64::try_from(key.0 >> 32).unwrap_or(0);
     (RecordingId(recording), epoch)
 }
 
-/// Recordings that had sound once, and of which no node has any.
+/// Recordings whose audio is no longer on any node.
 #[derive(Debug, Default)]
 struct Lost {
     calls: BTreeSet<RecordingId>,
     messages: BTreeSet<RecordingId>,
 }
 
-/// The recordings of this node, with the disk they are on.
+/// This node's recordings and the disk that stores them.
 pub struct Recordings {
     store: Store,
     disk: Arc<DiskWatch>,
-    /// Messages that callers speak now, and for how long each has had only silence.
+    /// Voicemails being recorded, each with its trailing silence.
     quiet: Mutex<BTreeMap<RecordingId, Duration>>,
-    /// Those of the whole exchange whose sound is lost, as far as this node has looked at them.
+    /// Recordings with lost audio across the cluster, as far as this node has scanned.
     lost: Mutex<Lost>,
-    /// A witness stores none.
+    /// A witness stores no recordings.
     is_witness: bool,
 }
 
@@ -76,7 +76,7 @@ impl Recordings {
         Arc::new(Self { store, disk, quiet: Mutex::default(), lost: Mutex::default(), is_witness })
     }
 
-    /// Notes whether a recording has lost its sound, or a message.
+    /// Sets whether the audio of a call recording or voicemail is lost.
     pub fn set_lost(&self, row: &RecordingRow, is_lost: bool) {
         let mut lost = self.lost.lock();
         let same = if row.is_message { &mut lost.messages } else { &mut lost.calls };
@@ -87,7 +87,7 @@ impl Recordings {
         }
     }
 
-    /// Forgets these recordings, which were deleted.
+    /// Removes deleted recordings from the lost set.
     pub fn forget_lost(&self, gone: impl IntoIterator<Item = RecordingId>) {
         let mut lost = self.lost.lock();
         for id in gone {
@@ -96,12 +96,12 @@ impl Recordings {
         }
     }
 
-    /// Forgets all of them: the rows were replaced, and are looked at anew.
+    /// Clears the lost set after the rows were replaced; the next sweep rebuilds it.
     pub fn forget_all_lost(&self) {
         *self.lost.lock() = Lost::default();
     }
 
-    /// How many recordings of calls have lost their sound, and which messages and greetings.
+    /// The number of call recordings with lost audio, and the IDs of such voicemails and greetings.
     pub fn lost(&self) -> (usize, BTreeSet<RecordingId>) {
         let lost = self.lost.lock();
         (lost.calls.len(), lost.messages.clone())
@@ -116,12 +116,12 @@ impl Recordings {
         &self.store
     }
 
-    /// True while the disk takes recordings: down to the critical level, at which new calls are refused too.
+    /// True while the disk accepts recordings: down to the critical level, at which new calls are rejected too.
     pub fn has_disk_space(&self) -> bool {
         !self.is_witness && self.disk.state() != DiskStatus::Full
     }
 
-    /// Notes from now on how long a recording has had only silence. False if that is noted already.
+    /// Starts measuring a recording's trailing silence. False if it was already tracked.
     pub fn track_silence(&self, id: RecordingId) -> bool {
         self.quiet.lock().insert(id, Duration::ZERO).is_none()
     }
@@ -130,7 +130,7 @@ impl Recordings {
         self.quiet.lock().remove(&id);
     }
 
-    /// How long a recording has had only silence up to now; `None` if that is not noted.
+    /// The recording's trailing silence; `None` if it is not tracked.
     pub fn silence_duration(&self, id: RecordingId) -> Option<Duration> {
         self.quiet.lock().get(&id).copied()
     }
@@ -142,7 +142,7 @@ impl Recordings {
         }
     }
 
-    /// Writes passages. False if one of them is not on the disk. Blocks.
+    /// Returns false if any chunk could not be written. Blocking.
     pub fn write_chunks(&self, passages: &[ReplicatedChunk]) -> bool {
         self.has_disk_space()
             && passages.iter().all(|one| {
@@ -155,8 +155,7 @@ impl Recordings {
     }
 }
 
-/// How long there is only silence behind this sound, if there was so much before it. Either channel
-/// ends it.
+/// The trailing silence after `audio`, given the silence `before` it. A signal on either channel resets it.
 fn silence_behind(before: Duration, sound: &[u8]) -> Duration {
     let count = u64::try_from(sound.len() / 2).unwrap_or(u64::MAX);
     let loudness = |channel: usize| -> u64 {
@@ -174,8 +173,7 @@ fn silence_behind(before: Duration, sound: &[u8]) -> Duration {
     before + Duration::from_millis(count * 1_000 / RATE)
 }
 
-/// Starts a recorder for the legs of an engine, and keeps what it records until the wake-ups say that its row
-/// is gone.
+/// Starts a recorder for the engine's legs. Audio is retained until `wakes` reports that its row was deleted.
 pub fn start(
     engine: &Engine,
     recordings: Arc<Recordings>,
@@ -211,7 +209,7 @@ pub fn start(
 struct Keeper {
     recordings: Arc<Recordings>,
     cluster: Cluster,
-    /// The rows, with the keys.
+    /// Recording rows and their encryption keys.
     catalog: Catalog,
     state: SharedState,
     conditions: NodeAlarms,
@@ -219,17 +217,17 @@ struct Keeper {
     search: Mutex<Search>,
 }
 
-/// Recordings without a row, as the last look found them. A row may also be missing for a moment: while a
-/// snapshot is being installed, or because the store fails. So sound is deleted only after two looks.
+/// Recordings that had no row at the last scan. A row can also be missing transiently, during a snapshot install or a
+/// store failure, so audio is deleted only after two consecutive scans.
 #[derive(Debug, Default)]
 struct Rowless {
     recordings: BTreeSet<RecordingId>,
-    /// Snapshots that had been installed then; `None` if rows could be missing for another reason.
+    /// The number of snapshots installed at that time; `None` if rows could be missing for another reason.
     installed: Option<u64>,
 }
 
 impl Rowless {
-    /// Takes in the next look, and says which recordings are to be deleted.
+    /// Records the latest scan and returns the recordings to delete.
     fn look(&mut self, recordings: BTreeSet<RecordingId>, installed: Option<u64>) -> BTreeSet<RecordingId> {
         let now = Self { recordings, installed };
         let before = std::mem::replace(self, now);
@@ -240,18 +238,18 @@ impl Rowless {
     }
 }
 
-/// The search for sound whose row went unnoticed.
+/// Scans directories for orphaned audio whose row deletion was missed.
 #[derive(Debug, Default)]
 struct Search {
-    /// Folders that are still to be searched.
+    /// Directories still to be scanned.
     left: Vec<PathBuf>,
-    /// When the last search began.
+    /// When the last pass started.
     begun: Option<Instant>,
 }
 
 impl Search {
-    /// The folders to be searched now. After the start of the node, and if it is urgent, these are all that
-    /// there are. Otherwise it is one at a time, and the search begins anew once a day.
+    /// The directories to scan now: all of them after startup or if urgent; otherwise one per call, with a new pass
+    /// once a day.
     fn next(&mut self, is_urgent: bool, all: impl FnOnce() -> Vec<PathBuf>, now: Instant) -> Vec<PathBuf> {
         let Some(begun) = self.begun.filter(|_| !is_urgent) else {
             self.begun = Some(now);
@@ -282,8 +280,8 @@ impl Keeper {
         }
     }
 
-    /// Seals a passage, writes it, and has it copied. Gives it back while its recording has no key. The sound
-    /// of a recording that was deleted or refused is dropped.
+    /// Encrypts a chunk, writes it and queues it for replication. Returns it if its recording has no key yet. Audio of
+    /// a deleted or refused recording is dropped.
     fn record(&self, recorded: RecordingChunk, copies: &mpsc::Sender<ReplicatedChunk>) -> Option<RecordingChunk> {
         let (recording, epoch) = read_key(recorded.key);
         let key = match self.catalog.key_to_write(recording) {
@@ -295,14 +293,14 @@ impl Keeper {
             ReplicatedChunk { recording, passage: chunk::seal(&key, recording, epoch, recorded.at, &recorded.sound) };
         let is_written = self.recordings.write_chunks(std::slice::from_ref(&recorded));
         self.tell_stopped(!is_written);
-        // While it waits for too many others, the copy is left out.
+        // If the replication queue is full, the chunk stays unreplicated.
         if copies.try_send(recorded).is_err() {
             self.tell_single(true);
         }
         None
     }
 
-    /// Sees that new recordings get their keys, and then records the passages that have waited for these.
+    /// Proposes keys for new recordings, then writes the chunks that were waiting for them.
     async fn give_keys(
         self: Arc<Self>,
         mut coming: Inbox<mpsc::Receiver<RecordingChunk>>,
@@ -353,7 +351,7 @@ impl Keeper {
         );
     }
 
-    /// Sends passages to another node, as they come.
+    /// Replicates chunks to another node as they arrive.
     async fn copy(self: Arc<Self>, mut waiting: Inbox<mpsc::Receiver<ReplicatedChunk>>) {
         let mut passages = Vec::new();
         let mut last = None;
@@ -386,7 +384,7 @@ impl Keeper {
                 }
                 failed.insert(*node, Instant::now());
             }
-            // A cluster of one node has nobody to ask, and its operator knows that.
+            // A single-node cluster has no peer by design, so raise no alarm.
             let is_alone = self.cluster.members().len() < 2;
             self.tell_single(last.is_none() && !is_alone);
         }
@@ -400,8 +398,8 @@ impl Keeper {
         servers.peek().is_none() || servers.any(|node| alive.contains(&node.id.0) && node.host.disk != DiskStatus::Full)
     }
 
-    /// The other live nodes, those in other zones first. Among equals, the one that took the last chunks leads, then those
-    /// that follow this node, so that not all nodes choose the same one.
+    /// The other live nodes, with other zones first. Ties go to the node that accepted the last chunks, then to the
+    /// nodes after this one in ring order, which spreads the load.
     fn others(&self, last: Option<NodeNumber>) -> Vec<NodeNumber> {
         let own = self.cluster.node();
         let members = self.cluster.members().into_iter();
@@ -416,8 +414,7 @@ impl Keeper {
         others
     }
 
-    /// Deletes sound whose row is gone: its days are over, somebody removed it, or the caller did not
-    /// want it.
+    /// Deletes audio whose row is gone: its retention expired, a user deleted it, or the caller refused the recording.
     async fn sweep(self: Arc<Self>, wakes: Inbox<WakeReader>) {
         loop {
             tokio::time::sleep(limits::RECORDINGS_SWEPT).await;
@@ -434,17 +431,17 @@ impl Keeper {
         }
     }
 
-    /// Looks at the recordings whose rows have changed, at those that had no row at the last look, and at some
-    /// folders. Returns how many files were deleted.
+    /// Checks recordings whose rows changed, the orphans of the last scan, and some directories. Returns the number of
+    /// files deleted.
     fn sweep_now(&self, woken: &BTreeSet<Wake>) -> usize {
         let store = &self.recordings.store;
         let (rows, applied) = (self.cluster.rows(), self.cluster.stats().applied);
         let is_gone = |id: &RecordingId| {
-            // The copy of a new recording may come before its row.
+            // A replica of a new recording may arrive before its row.
             let is_known = id.index() <= applied;
             is_known && !catalog::row_exists(&*rows, *id)
         };
-        // A recording without a file here is looked at twice too: another node may still send a passage.
+        // Recordings without a local file are checked twice too, since a peer may still send a chunk.
         let mut rowless = self.rowless.lock().recordings.clone();
         for wake in woken {
             if let Wake::Recording(id) = wake {
@@ -456,13 +453,13 @@ impl Keeper {
         let folders = self.search.lock().next(is_urgent, all, Instant::now());
         rowless.extend(folders.iter().flat_map(|folder| Store::list_dir(folder)));
         rowless.retain(is_gone);
-        // Asked only now, so that nothing could happen unnoticed while the rows were read.
+        // Read after the rows, so that a snapshot installed in the meantime is detected.
         let installed = catalog::snapshot_generation(&self.cluster);
         let gone = self.rowless.lock().look(rowless, installed);
         let is_here = |id: &RecordingId| store.file_size(*id).is_some();
         let files: Vec<RecordingId> = gone.iter().copied().filter(is_here).collect();
         files.iter().for_each(|id| store.remove(*id));
-        // A file that could not be deleted is tried again.
+        // A failed deletion is retried.
         let is_left = |id: &RecordingId| !gone.contains(id) || is_here(id);
         self.rowless.lock().recordings.retain(is_left);
         files.len()
@@ -481,7 +478,7 @@ mod tests {
 
     #[test]
     fn a_voice_ends_the_silence_of_a_message() {
-        // A-law: silence, and a voice on the first or on the second channel.
+        // A-law: silence, and speech on the first or the second channel.
         let (silence, voice) = ([0xd5, 0xd5], [0x2a, 0xd5]);
         let second = Duration::from_secs(1);
         let sound = |pair: [u8; 2]| pair.repeat(8_000);
@@ -510,15 +507,15 @@ mod tests {
     fn sound_is_deleted_only_if_its_row_stays_away() {
         let ids = |ids: &[u64]| -> BTreeSet<RecordingId> { ids.iter().copied().map(RecordingId).collect() };
         let mut rowless = Rowless::default();
-        // Each look: recordings without a row, snapshots installed so far, and what is deleted.
+        // Per scan: recordings without a row, snapshot generation, and expected deletions.
         for (missing, installed, gone) in [
             (vec![1], Some(0), vec![]),
             (vec![1, 2], Some(0), vec![1]),
-            // A snapshot is being installed for a long time, and all rows are missing.
+            // All rows are missing during a long snapshot install.
             (vec![2, 3, 4], None, vec![]),
             (vec![2, 3, 4], None, vec![]),
             (vec![2, 3], Some(1), vec![]),
-            // Another one was installed between two looks.
+            // Another snapshot was installed between two scans.
             (vec![2, 3, 4], Some(2), vec![]),
             (vec![2], Some(2), vec![2]),
             (vec![], Some(2), vec![]),

@@ -1,9 +1,9 @@
-//! Folders of words: everything that a language needs so that values can be said in it, without a line of code.
+//! Prompt sets: everything needed to speak values in a language, without any code.
 //!
-//! Such a folder has the file `words` with the name of each word and its text, the file `rules` that puts them together,
-//! and, if somebody has spoken them, recordings. The file `said` has examples, which are compared with what the rules
-//! make. `docs/operators/prompt-languages.md` describes them.
-//! The program brings the folders of `node/sounds`; a site may have others.
+//! A prompt set is a directory. Its `words` file lists each word's name and text, its `rules` file combines them, and
+//! recordings are optional. The `said` file holds examples that are checked against the rules.
+//! `docs/operators/prompt-languages.md` describes the format. The sets in `node/sounds` are built in; a site may add
+//! its own.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,12 +17,12 @@ use crate::speech::{limits, system_prompts};
 /// The text of a system prompt that a language does not need.
 const OMITTED: &str = "-";
 
-/// The files of a folder that are texts.
+/// The text files of a prompt set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PromptSetFiles<'t> {
     /// The rules, see [`NumberRules`].
     pub rules: &'t str,
-    /// A line for each word: its name, and its text if that is another one.
+    /// One line per word: its name, then its text if that differs.
     pub words: &'t str,
     /// Examples, such as `number 12 = twelve`.
     pub said: &'t str,
@@ -38,33 +38,33 @@ macro_rules! folder {
     };
 }
 
-/// The folders that are part of the program, by the code of their language.
+/// The built-in prompt sets, by language code.
 pub const FOLDERS: [(&str, PromptSetFiles<'static>); 3] =
     [("en", folder!("en")), ("zh", folder!("zh")), ("de", folder!("de"))];
 
-/// The folder of the program for a language.
+/// The built-in prompt set for a language.
 pub fn built_in_files(code: &str) -> Option<PromptSetFiles<'static>> {
     let found = FOLDERS.into_iter().find(|(known, _)| *known == code);
     found.map(|(_, folder)| folder)
 }
 
-/// The lines of a file that say something, with their numbers.
+/// The numbered lines of a file, without blank lines and comments.
 fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
     let lines = (1..).zip(text.lines().map(str::trim));
     lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
 }
 
-/// The names of all words in a file `words`, with their texts.
+/// Parses a `words` file into names and texts.
 pub fn parse_words(text: &str) -> impl Iterator<Item = (&str, &str)> {
     lines(text).map(|(_, line)| line.split_once(' ').unwrap_or((line, line)))
 }
 
-/// A mistake in a folder of words.
+/// An error in a prompt set.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{file}:{line}: {what}")]
 pub struct PromptSetError {
     pub file: &'static str,
-    /// The line, from 1.
+    /// 1-based.
     pub line: usize,
     pub what: String,
 }
@@ -102,7 +102,7 @@ pub struct PromptSet<'t> {
 }
 
 impl<'t> PromptSet<'t> {
-    /// Reads a folder, and compares its examples with what the rules make.
+    /// Parses a prompt set and checks its examples against the rules.
     pub fn parse(folder: &PromptSetFiles<'t>) -> Result<Self, PromptSetError> {
         let rules = NumberRules::parse(folder.rules);
         let rules = rules.map_err(|mistake| PromptSetError::of_rules(mistake.line, mistake.what))?;
@@ -115,7 +115,7 @@ impl<'t> PromptSet<'t> {
         Ok(own)
     }
 
-    /// Compares an example with what the rules make of its value.
+    /// Checks that the rules render an example's value as expected.
     fn check(&self, example: &str) -> Result<(), String> {
         let parts = example.split_once(" = ");
         let parts = parts.and_then(|(value, wanted)| {
@@ -132,7 +132,7 @@ impl<'t> PromptSet<'t> {
         }
     }
 
-    /// A value in writing; `None` if the rules do not say it.
+    /// Renders a value as text; `None` if the rules do not cover it.
     fn in_writing(&self, kind: ValueKind, value: &str) -> Option<String> {
         let words = spell_out(&self.rules, kind, value)?.into_iter();
         let texts = words.map(|name| self.words.get(name).copied().unwrap_or(name));
@@ -142,7 +142,7 @@ impl<'t> PromptSet<'t> {
     /// The words that values of this kind need, with their texts.
     ///
     /// # Errors
-    /// The rules for such values are missing or say two numbers alike, or one of their words is missing.
+    /// The rules for this kind are missing or render two numbers identically, or one of their words is missing.
     pub fn required_words(&self, kind: ValueKind) -> Result<BTreeMap<&'t str, &'t str>, PromptSetError> {
         let mut names: BTreeSet<&'t str> = BTreeSet::new();
         for set in kind.required_rules() {
@@ -183,7 +183,7 @@ impl<'t> PromptSet<'t> {
         for name in system_prompts::names() {
             match (system_prompts::optional(name), self.text(name)) {
                 (Some(_), None) => continue,
-                // The stored pack could not tell it from a prompt that falls back to English.
+                // In the stored pack it would be indistinguishable from a prompt that falls back to English.
                 (Some(_), Some(OMITTED)) => {
                     let what = format!("`{name}` cannot be omitted with `-`: give it a text, or remove its line");
                     return Err(PromptSetError::of_words(1, what));
@@ -203,8 +203,8 @@ impl<'t> PromptSet<'t> {
         Ok(texts.filter(|(_, text)| *text != OMITTED).collect())
     }
 
-    /// The words of these numbers. Rules say every number above their last one by that, so two numbers that are said
-    /// alike tell that one rule is missing.
+    /// The words for these numbers, which must all render differently. The last rule applies to every higher number, so
+    /// two identical renderings reveal a missing rule.
     fn told_apart(&self, numbers: impl IntoIterator<Item = u64>) -> Result<BTreeSet<&'t str>, PromptSetError> {
         let (mut known, mut all) = (BTreeMap::new(), BTreeSet::new());
         for number in numbers {
@@ -235,7 +235,7 @@ mod tests {
     use super::*;
     use crate::speech::prompt_pack::Phrase;
 
-    /// Examples that each language has at least.
+    /// Minimum number of examples per language.
     const EXAMPLES: usize = 60;
 
     #[test]

@@ -1,32 +1,33 @@
-//! The limits of this crate, each with its reason, beside those that the daemon shares.
+//! This crate's limits and their rationale, in addition to those shared across the daemon.
 
 pub use strowger_platform::limits::*;
 
-/// Programs that speak at once; further texts wait. Each takes a processor.
+/// Maximum concurrent TTS processes, each of which uses a core. Further requests are queued.
 pub const SPEAKING_AT_ONCE: usize = 4;
 
-/// Samples of a text that is put together for a caller: half an hour of 8 kHz. What follows is left out.
+/// Maximum length of a prompt assembled for a caller: half an hour at 8 kHz. The rest is truncated.
 pub const TEXT_SAMPLES_MAX: usize = 30 * 60 * 8_000;
 
-/// Words that such a folder may have; one with more is refused. Each has a sound, and a language needs some hundred.
+/// Maximum words in a prompt set; larger sets are rejected. Each word has an audio file, and a language needs a few
+/// hundred.
 pub const FOLDER_WORDS_MAX: usize = 1_000;
 
-/// Bytes of sound that a program may give for one text; then it is ended, and the text refused. Six minutes
-/// with 48 kHz and 16 bits.
+/// Maximum TTS output per text: six minutes at 48 kHz, 16 bits. Beyond that the process is killed and the text
+/// rejected.
 pub const SPEECH_BYTES_MAX: usize = 32 << 20;
 
-/// Bytes that each file of a speaking program may have. Libraries for sound cards reserve 64 MiB of shared
-/// memory, which counts as a file, even if nothing is played.
+/// File size limit of a TTS process. Audio libraries reserve 64 MiB of shared memory, which counts as a file, even if
+/// nothing is played.
 pub const SPEAKER_FILE_BYTES: u64 = 96 << 20;
 
-/// Address space of a program that speaks, in bytes. Models of voices are mapped into it.
+/// Address space limit of a TTS process, in bytes. Voice models are memory-mapped.
 pub const SPEAKER_SPACE: u64 = 8 << 30;
 
-/// Memory of its own that such a program can have, in bytes: large models need some hundred MB.
+/// Private memory limit of a TTS process, in bytes. Large models need a few hundred MB.
 pub const SPEAKER_MEMORY: u64 = 1 << 30;
 
-/// Processor time that such a program can use, s. One that has left its group would not be ended otherwise.
+/// CPU time limit of a TTS process, in seconds. Nothing else would stop one that has left its process group.
 pub const SPEAKER_TIME_S: u64 = 60;
 
-/// Files that such a program can have open.
+/// Open file limit of a TTS process.
 pub const SPEAKER_FILES: u64 = 256;

@@ -11,10 +11,10 @@ use crate::speech::limits;
 use crate::speech::sounds::AudioCache;
 use crate::speech::system_prompts::{self, SystemPrompts};
 
-/// Optional prompts that only add a choice to a menu. Leaving them out is better than a change of language.
+/// Optional prompts that only add a menu option. Omitting them is better than switching language.
 const MENU_HINTS: [PromptToken; 3] = ["mail-operator", "mail-keep-choice", "mail-options-choice"];
 
-/// Something that is said with system prompts.
+/// A phrase built from system prompts.
 #[derive(Clone, Copy, Debug)]
 pub enum Phrase<'a> {
     Announcement(&'a Announcement),
@@ -32,8 +32,8 @@ impl Phrase<'_> {
         }
     }
 
-    /// Its samples, without the prompts that the pack omits. `None` if nothing is left, if this node lacks a
-    /// recording, or if they are too long.
+    /// Renders the phrase, skipping prompts that the pack omits. `None` if the result is empty or too long, or this
+    /// node lacks a recording.
     pub fn render(self, pack: &CustomPromptSet, sounds: &AudioCache, built_in: &SystemPrompts) -> Option<Vec<i16>> {
         let rules = NumberRules::parse(&pack.rules).ok()?;
         let mut samples = Vec::new();
@@ -51,7 +51,7 @@ impl Phrase<'_> {
     }
 }
 
-/// The English prompt that stands in for one that a pack lacks.
+/// The English fallback for a prompt that a pack lacks.
 fn english_fallback(name: &str) -> Option<PromptToken> {
     system_prompts::optional(name).filter(|name| !MENU_HINTS.contains(name))
 }

@@ -1,4 +1,4 @@
-//! Prompts and music of the sites in force, decoded.
+//! A cache of the decoded prompts and music of the active sites.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -11,11 +11,11 @@ use strowger_platform::blobs::BlobSource;
 use tokio::sync::Notify;
 use tracing::warn;
 
-/// Bytes of decoded sounds kept in memory: some four hours. Beyond that, the sounds that were
-/// not used for the longest time are dropped, and read again when they are needed.
+/// Cache capacity: about four hours of decoded audio. The least recently used clips are evicted, and decoded again on
+/// demand.
 const CLIPS_BYTES_MAX: usize = 512 << 20;
 
-/// Bytes for each sample: as PCM, and in each of the two forms of G.711.
+/// Bytes per cached sample: PCM plus both G.711 encodings.
 const SAMPLE_BYTES: usize = 4;
 
 pub struct AudioCache {
@@ -28,15 +28,15 @@ pub struct AudioCache {
 struct Clips {
     held: HashMap<BlobId, Held>,
     bytes: usize,
-    /// Counts all requests for sounds.
+    /// A logical clock for the LRU order, incremented on every access.
     asked: AtomicU64,
-    /// Blobs that were accepted as sounds and cannot be read.
+    /// Blobs that were accepted as audio but cannot be decoded.
     unreadable: BTreeSet<BlobId>,
 }
 
 struct Held {
     clip: Arc<Clip>,
-    /// The value of that counter when it was last requested.
+    /// The value of `Clips::clock` at the last access.
     asked: AtomicU64,
 }
 
@@ -85,12 +85,12 @@ impl AudioCache {
         self.blobs.arrivals()
     }
 
-    /// Keeps a sound that is in no file, until others were used more recently. Its id is that of no blob.
+    /// Caches a clip that has no backing blob, until it is evicted. `id` must not be a real blob's ID.
     pub fn insert(&self, id: BlobId, clip: Arc<Clip>) {
         self.clips.write().hold(id, clip, self.bytes_max);
     }
 
-    /// The sound of a blob; `None` when this node does not have it (yet).
+    /// The decoded audio of a blob; `None` if this node does not have it (yet).
     pub fn clip(&self, id: BlobId) -> Option<Arc<Clip>> {
         {
             let clips = self.clips.read();

@@ -1,7 +1,7 @@
-//! The announcements that are part of the program, and sentences put together from them.
+//! The built-in system prompts, and phrases assembled from them.
 //!
-//! `node/sounds` has a folder for each language, with recordings for the two in which the exchange speaks by itself. The
-//! file `words` says what each of them says.
+//! `node/sounds` has a directory per language, with recordings for the two built-in languages. Its `words` file gives
+//! the text of each prompt.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
@@ -21,7 +21,7 @@ use tracing::warn;
 use crate::speech::lexicon;
 use crate::speech::prompt_pack::Phrase;
 
-/// Said instead of a value that could not be spoken in time.
+/// Played in place of a value that could not be synthesised in time.
 pub const NOT_SPOKEN: PromptToken = "not-spoken";
 
 /// The recordings of one language: word and WAV file.
@@ -88,7 +88,7 @@ pub(crate) fn names() -> impl Iterator<Item = PromptToken> {
     EN.iter().map(|(word, _)| *word).skip_while(|word| *word != NOT_SPOKEN).skip(1)
 }
 
-/// The system prompt of this name, if a prompt pack may lack it.
+/// The system prompt of this name, if it is optional in a prompt pack.
 pub(crate) fn optional(name: &str) -> Option<PromptToken> {
     names().skip_while(|word| *word != LAST_REQUIRED).skip(1).find(|word| *word == name)
 }
@@ -106,7 +106,7 @@ fn written(language: Language, word: PromptToken) -> Option<&'static str> {
     words.find_map(|(name, text)| (name == word).then_some(text))
 }
 
-/// A value as it is said in this time zone: a date or time may come with another one.
+/// Converts a date or time to `timezone`, since it may carry a different offset.
 fn local<'v>(kind: ValueKind, value: &'v str, timezone: &str) -> Cow<'v, str> {
     if !matches!(kind, ValueKind::Date | ValueKind::Time) {
         return value.into();
@@ -118,7 +118,7 @@ fn local<'v>(kind: ValueKind, value: &'v str, timezone: &str) -> Cow<'v, str> {
     }
 }
 
-/// The recorded words of a value in this time zone. `None` if a voice has to speak it.
+/// The built-in prompts for a value in this time zone. `None` if it needs TTS.
 pub fn value_prompts(
     language: Option<Language>,
     (kind, value): (ValueKind, &str),
@@ -127,7 +127,7 @@ pub fn value_prompts(
     value::value_prompts(language?, kind, &local(kind, value, timezone))
 }
 
-/// The sounds of a value in words of a site, in this time zone. `None` if a voice has to speak it.
+/// The audio for a value from a site's prompt set, in this time zone. `None` if it needs TTS.
 pub fn custom_value_prompts(
     own: &CustomPromptSet,
     (kind, value): (ValueKind, &str),
@@ -136,7 +136,7 @@ pub fn custom_value_prompts(
     own.audio_for(kind, &local(kind, value, timezone))
 }
 
-/// A text as a caller with these values hears it, in writing.
+/// The transcript of what is played to a caller with these values.
 pub fn render_text(text: &TextSpec, values: &BTreeMap<String, String>, timezone: &str) -> String {
     written_text(text, values, (timezone, None))
 }
@@ -170,20 +170,20 @@ fn written_text(
     text.parts.iter().map(part).collect()
 }
 
-/// The recordings. Each is decoded when it is first said: a node that starts has talks to connect, and nobody
-/// should wait in silence for words that may never be needed.
+/// The built-in recordings, each decoded on first use: a starting node has calls to connect, which should not wait for
+/// prompts that may never be played.
 pub struct SystemPrompts {
     recordings: HashMap<(Language, PromptToken), Recording>,
 }
 
 struct Recording {
     wav: &'static [u8],
-    /// Holds `None` if the file cannot be read.
+    /// Holds `None` if the file cannot be decoded.
     decoded: OnceLock<Option<Clip>>,
 }
 
 impl SystemPrompts {
-    /// Lists the recordings of all languages.
+    /// Indexes the recordings of all languages.
     pub fn load() -> Self {
         let mut recordings = HashMap::new();
         for language in Language::ALL {
@@ -205,12 +205,12 @@ impl SystemPrompts {
         recording.decoded.get_or_init(decode).as_ref()
     }
 
-    /// A phrase in a built-in language, in samples.
+    /// Renders a phrase in a built-in language to PCM.
     pub fn render_phrase(&self, language: Language, phrase: Phrase<'_>) -> Vec<i16> {
         self.render_words(language, &phrase.prompt_names(language))
     }
 
-    /// These words as one sound, in samples. A word without a recording is left out.
+    /// Concatenates the recordings of these words, skipping any that have none.
     pub fn render_words(&self, language: Language, words: &[PromptToken]) -> Vec<i16> {
         let clips = words.iter().filter_map(|word| self.clip(language, word));
         clips.flat_map(Clip::pcm).copied().collect()
@@ -231,7 +231,7 @@ mod tests {
         value_prompts(Some(language), (kind, value), "UTC").expect("words")
     }
 
-    /// The day or minute with this number, in a year or day.
+    /// The prompts for the `n`th day of a year or minute of a day.
     fn value_at(language: Language, kind: &str, n: i64) -> Vec<PromptToken> {
         let unit = if kind == "date" { 86_400 } else { 60 };
         // The year 2028 has 366 days.
@@ -239,7 +239,6 @@ mod tests {
         value(language, kind, &moment.expect("a time").to_string())
     }
 
-    /// Everything that is said in a mailbox.
     fn of_mailboxes() -> Vec<VoicemailPrompt> {
         let count = |new, heard| VoicemailPrompt::Count { new, heard };
         vec![
@@ -265,7 +264,6 @@ mod tests {
         ]
     }
 
-    /// Everything that is said after feature codes.
     fn of_codes() -> Vec<ReportPhrase> {
         vec![
             ReportPhrase::Refused,
@@ -374,7 +372,7 @@ mod tests {
         }
     }
 
-    /// Each row: the kind, the value, and how it is said in English and in Chinese.
+    /// Kind, value, and its spoken form in English and Chinese.
     const SAID: &[(&str, &str, &str, &str)] = &[
         ("number", "0", "zero", "零"),
         ("number", "2", "two", "二"),

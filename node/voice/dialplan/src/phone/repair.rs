@@ -1,4 +1,4 @@
-//! Finds the real numbers behind a stored number that cannot exist.
+//! Suggests corrections for stored numbers that are invalid in their numbering plan.
 
 use std::ops::RangeInclusive;
 
@@ -7,10 +7,10 @@ use strowger_model::site::Numbering;
 
 use super::{EXTENSION_DIGITS_MAX, digits_of, is_plausible, is_possible, plan, validate};
 
-/// The numbers that an impossible one may stand for; none for a possible one.
+/// Candidate corrections for an impossible number; empty for a possible one.
 ///
-/// A stray trunk prefix has one reading. Otherwise all plausible ones are returned: a lost plus,
-/// a missing country or area code, and appended digits (an extension, or the 0 of a float).
+/// A stray trunk prefix has a single correction. Otherwise all plausible candidates are returned: a lost plus, a
+/// missing country or area code, and appended digits (an extension, or the 0 of a float).
 pub fn corrections(numbering: &Numbering, stored: E164) -> Vec<E164> {
     if is_possible(stored) {
         return Vec::new();

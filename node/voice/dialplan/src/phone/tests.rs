@@ -1,4 +1,4 @@
-//! Written numbers and their stored forms.
+//! Phone number parsing and repair.
 
 use super::*;
 

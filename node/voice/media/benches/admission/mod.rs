@@ -7,7 +7,7 @@ use strowger_media::{Codec, Engine, EngineConfig, MediaWorkload};
 use crate::load::{Phones, processor_time};
 use crate::{ARRIVAL_INTERVAL, Sounds, open_legs};
 
-/// The time at the limit, from the first refusal.
+/// How long to stay at the limit, counted from the first refusal.
 const HOLD: Duration = Duration::from_secs(60);
 /// A media thread without a full core may never reach the limit.
 const CALLS_MAX: usize = 1_000;

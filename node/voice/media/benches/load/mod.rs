@@ -1,5 +1,5 @@
-//! Phones for the benches: each sends a packet every 20 ms. All have the same socket, and packets
-//! are spread evenly over the time.
+//! Simulated phones for the benchmarks. Each sends a packet every 20 ms; they share one socket and are spread evenly
+//! over that period.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
@@ -12,48 +12,47 @@ use nix::sys::socket::{setsockopt, sockopt};
 use strowger_media::Codec;
 
 const PHONES: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 77, 1));
-/// Bytes that wait in the socket of the phones.
+/// Receive buffer size of the shared socket, in bytes.
 const BUFFER: usize = 8 << 20;
 /// Slices of the 20 ms period.
 const SLICES: usize = 20;
-/// A longer time between two packets is a gap in the sound. Phones bridge shorter ones.
+/// A longer inter-packet interval is an audio gap; a phone's jitter buffer absorbs shorter ones.
 pub const GAP: Duration = Duration::from_millis(60);
-/// A phone that presses keys does so once in so many packets: every two seconds.
+/// Packets between DTMF digits: two seconds.
 const KEY_EVERY: usize = 100;
-/// Packets of a key: it is pressed for 160 ms, and its end is sent three times (RFC 4733 §2.5.1.4).
+/// Packets per digit: 160 ms, with the end packet sent three times (RFC 4733 §2.5.1.4).
 const KEY_PACKETS: usize = 10;
-/// Payload type of keys, as `LegMedia::new` has it.
+/// The telephone-event payload type that `LegMedia::new` sets.
 const KEY_TYPE: u8 = 101;
 
-/// A port that a phone sends to.
+/// One phone's outbound RTP stream.
 pub struct Line {
     pub to: SocketAddr,
     pub codec: Codec,
-    /// The payloads, which are sent over and over.
+    /// Sent in a loop.
     pub sound: Arc<[Vec<u8>]>,
-    /// The first packet with a key, for a phone that presses some.
+    /// Index of the first DTMF packet, if the phone sends DTMF.
     pub first_key: Option<usize>,
 }
 
-/// Sound that the phones have missed.
+/// Packet loss and audio gaps measured at the phones.
 pub struct Missed {
     /// Packets that the phones sent.
     pub sent: u64,
-    /// Packets that were sent and not received by another phone.
+    /// Packets sent but never received.
     pub packets: u64,
-    /// Gaps in what they received.
+    /// Inter-packet intervals longer than [`GAP`].
     pub gaps: u64,
-    /// The longest time between two packets.
+    /// The longest inter-packet interval.
     pub longest: Duration,
 }
 
-/// The packets that the phones receive.
 #[derive(Default)]
 struct Received {
     packets: u64,
     gaps: u64,
     longest: Duration,
-    /// When the last packet came from each port: each phone hears one.
+    /// Latest arrival by source address; each phone receives from one port.
     last: HashMap<SocketAddr, Instant>,
 }
 
@@ -68,7 +67,6 @@ impl Received {
     }
 }
 
-/// The phones of a measurement.
 pub struct Phones {
     socket: UdpSocket,
     listener: JoinHandle<Received>,
@@ -81,8 +79,8 @@ pub struct Phones {
 impl Phones {
     pub fn new() -> Self {
         let socket = UdpSocket::bind((PHONES, 0)).expect("binds");
-        // The usual buffer holds what all phones get in 25 ms: if the listener rests longer, it loses packets itself.
-        // Only root may have more than the system's limit.
+        // The default buffer holds only 25 ms of traffic, so a stalled receiver thread would drop packets. Exceeding
+        // the system limit requires root.
         if setsockopt(&socket, sockopt::RcvBufForce, &BUFFER).is_err() {
             setsockopt(&socket, sockopt::RcvBuf, &BUFFER).expect("sets");
         }
@@ -91,12 +89,12 @@ impl Phones {
         Self { socket, listener: listen(ear, &over), over, sent: 0, rounds: 0 }
     }
 
-    /// The address that all of them have.
+    /// The address shared by all phones.
     pub fn address(&self) -> SocketAddr {
         self.socket.local_addr().expect("bound")
     }
 
-    /// Lets them talk for a time.
+    /// Sends RTP on all lines for the given duration.
     pub fn talk(&mut self, lines: &[Line], time: Duration) {
         let start = Instant::now();
         for slice in 0.. {
@@ -116,7 +114,7 @@ impl Phones {
         }
     }
 
-    /// Hangs up. Returns what the phones have missed.
+    /// Stops the receiver and returns the loss statistics.
     pub fn hang_up(self) -> Missed {
         std::thread::sleep(Duration::from_millis(100));
         self.over.store(true, Ordering::Release);
@@ -137,7 +135,7 @@ fn packet(line: &Line, round: usize) -> Vec<u8> {
         .map(|first| (round + KEY_EVERY - first % KEY_EVERY) % KEY_EVERY)
         .filter(|since| *since < KEY_PACKETS);
     let payload_type = since_key.map_or(line.codec.payload_type(), |_| KEY_TYPE);
-    // All packets of a key have the time at which it was pressed.
+    // All packets of an event carry its start timestamp.
     let began = round.saturating_sub(since_key.unwrap_or(0));
     let mut packet = vec![0x80, payload_type];
     packet.extend((round as u16).to_be_bytes());
@@ -150,7 +148,7 @@ fn packet(line: &Line, round: usize) -> Vec<u8> {
     packet
 }
 
-/// The payload of a packet of the key 5, after so many others of it.
+/// The telephone-event payload of packet `index` of the digit 5.
 fn key(since: usize, length: u32) -> [u8; 4] {
     let last = KEY_PACKETS - 3;
     let flags = if since < last { 10 } else { 0x80 | 10 };
@@ -174,8 +172,7 @@ fn listen(socket: UdpSocket, over: &Arc<AtomicBool>) -> JoinHandle<Received> {
     })
 }
 
-/// Processor time that the threads of a process have taken so far, as the scheduler counts it. Only
-/// threads count whose names begin with `prefix`.
+/// CPU time used so far by the threads of a process whose names start with `prefix`, from `schedstat`.
 pub fn processor_time(process: &str, prefix: &str) -> Duration {
     let tasks = std::fs::read_dir(format!("/proc/{process}/task")).expect("Linux");
     let nanos = tasks.flatten().filter_map(|task| {
@@ -189,7 +186,7 @@ pub fn processor_time(process: &str, prefix: &str) -> Duration {
     Duration::from_nanos(nanos.sum())
 }
 
-/// A number from the environment, or the usual one.
+/// Reads a number from an environment variable.
 pub fn setting(name: &str, usual: u64) -> u64 {
     std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(usual)
 }

@@ -1,5 +1,5 @@
-//! rtpengine, which relays calls for SIP proxies such as Kamailio. It is asked by its own protocol:
-//! datagrams with a cookie and a dictionary.
+//! Drives rtpengine, the media relay for SIP proxies such as Kamailio, over its ng protocol: datagrams with a cookie
+//! and a bencoded dictionary.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::process::{Child, Command, Stdio};
@@ -9,17 +9,17 @@ use crate::load::processor_time;
 
 const HOST: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 77, 3));
 const CONTROL: u16 = 2_223;
-/// Longest time until it serves, and until it answers.
+/// Timeout for startup and for each command.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// A running rtpengine. It works in user space and with one thread, as the engine does here.
+/// A running rtpengine: user space and single-threaded, like the engine under test.
 pub struct Rtpengine {
     process: Child,
     control: UdpSocket,
     cookie: u32,
 }
 
-/// The version that is installed, if one is.
+/// The installed version, if any.
 pub fn version() -> Option<String> {
     let output = Command::new("rtpengine").arg("--version").output().ok()?;
     let text = [output.stdout, output.stderr].concat();
@@ -51,14 +51,13 @@ impl Rtpengine {
             assert!(Instant::now() < give_up, "rtpengine does not answer");
             std::thread::sleep(wait);
         }
-        // From now on it answers, if late on a busy machine.
+        // It is up, but may reply slowly on a busy machine.
         let control = &engine.control;
         control.set_read_timeout(Some(PATIENCE)).expect("sets");
         engine
     }
 
-    /// Has a call relayed between two phones that have the same address. Returns the ports to which
-    /// they send.
+    /// Sets up a relayed call between two phones at the same address. Returns the addresses they send to.
     pub fn call(&mut self, number: u64, phones: SocketAddr) -> [SocketAddr; 2] {
         let (ip, port) = (phones.ip(), phones.port());
         let sdp = format!(
@@ -76,12 +75,12 @@ impl Rtpengine {
         })
     }
 
-    /// Processor time of all its threads so far.
+    /// CPU time used so far by all its threads.
     pub fn used(&self) -> Duration {
         processor_time(&self.process.id().to_string(), "")
     }
 
-    /// The answer to a command; `None` if there is none in time.
+    /// Sends a command and returns the reply; `None` on timeout.
     fn ask(&mut self, command: &[(&str, &str)]) -> Option<String> {
         self.cookie += 1;
         let cookie = format!("{} ", self.cookie);
@@ -93,7 +92,7 @@ impl Rtpengine {
         loop {
             let length = self.control.recv(&mut bytes).ok()?;
             let reply = String::from_utf8_lossy(&bytes[..length]);
-            // An answer to an earlier question came too late.
+            // Skip late replies to earlier commands.
             if let Some(reply) = reply.strip_prefix(&cookie) {
                 return Some(reply.to_owned());
             }
@@ -103,13 +102,13 @@ impl Rtpengine {
 
 impl Drop for Rtpengine {
     fn drop(&mut self) {
-        // If it has ended already, there is nothing to end.
+        // It may have exited already.
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
 }
 
-/// The port in the description of the sound.
+/// The port in the SDP `m=audio` line.
 fn port_of(reply: &str) -> Option<u16> {
     let (_, media) = reply.split_once("m=audio ")?;
     media.split(' ').next()?.parse().ok()

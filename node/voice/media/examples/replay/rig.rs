@@ -18,7 +18,7 @@ pub type Timed = (u64, Vec<u8>);
 
 pub struct Rig {
     pub media: SimulatedEngine,
-    /// The talker's and the listener's.
+    /// Indexed as talker, listener.
     pub sockets: [UdpSocket; 2],
     pub received: [Vec<Timed>; 2],
     pub start: Instant,
@@ -76,7 +76,7 @@ impl Rig {
         audio
     }
 
-    /// Repeats the present round until no packet is in flight.
+    /// Reruns the current tick until no packet is in flight.
     fn step(&mut self) {
         let began = Instant::now();
         loop {

@@ -1,4 +1,4 @@
-//! Identifies the container of an audio file, including those that are only named in an error.
+//! Identifies the container of an audio file, including unsupported ones, so that errors can name them.
 
 use std::path::Path;
 

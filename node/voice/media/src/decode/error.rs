@@ -19,7 +19,7 @@ pub enum ClipError {
     /// A corrupt or truncated file.
     #[error("corrupt after {seconds} s of audio: {why}")]
     Damaged {
-        /// Playback position of the fault, in seconds with three decimals.
+        /// Playback position of the error, in seconds with three decimals.
         seconds: String,
         why: String,
     },

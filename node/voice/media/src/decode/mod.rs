@@ -56,7 +56,7 @@ pub(crate) fn read(name: &str, bytes: &[u8]) -> Result<Vec<i16>, ClipError> {
     }
 }
 
-/// A fault behind so many samples.
+/// A corruption error at the given sample position.
 pub(crate) fn damaged_error(samples: usize, rate: u32, why: &str) -> ClipError {
     let rate = usize::try_from(rate.max(1)).unwrap_or(1);
     let ms = samples % rate * 1_000 / rate;
@@ -86,11 +86,11 @@ fn reason(error: &Error) -> String {
     }
 }
 
-/// The sound of a file, before it is decoded.
+/// Parameters of the audio track being decoded.
 struct Track {
     id: u32,
     rate: u32,
-    /// Samples that there must be at least.
+    /// Fewer decoded samples mean that the file is truncated.
     samples: usize,
     is_mp3: bool,
 }
@@ -132,8 +132,8 @@ fn decode_container(container: Container, source: Box<dyn MediaSource + '_>) -> 
         return Err(container.unsupported());
     };
     let is_mp3 = params.codec == CODEC_ID_MP3;
-    // The length of an MP3 file is known only together with the silence around its sound. Otherwise it
-    // is a guess, and the sound must not be cut off there.
+    // An MP3's length is exact only if its encoder delay is known. Otherwise it is an estimate and must not be used for
+    // trimming.
     let is_exact = !is_mp3 || track.delay.is_some();
     let options = AudioDecoderOptions::default().gapless(is_exact);
     let decoder = symphonia::default::get_codecs().make_audio_decoder(params, &options);
@@ -143,7 +143,7 @@ fn decode_container(container: Container, source: Box<dyn MediaSource + '_>) -> 
     check_rate(rate)?;
     let is_comparable = is_exact && params.sample_rate == Some(rate);
     let samples = track.num_frames.filter(|_| is_comparable).unwrap_or(0);
-    // Encoders count in different ways: a packet or two may be missing.
+    // Encoders count differently, so tolerate a missing packet or two.
     let spare = match params.codec {
         CODEC_ID_FLAC => 0,
         _ => u64::from(rate / 5),
@@ -187,8 +187,7 @@ fn decode_packets(
                 check_length(samples, track.rate)?;
                 mono.push(frames.map(|frame| frame.iter().sum::<f32>() * scale));
             }
-            // Some programs leave other data behind the sound of an MP3 file. It is a fault only if
-            // sound follows.
+            // Some tools append non-audio data to an MP3. That is an error only if more audio follows.
             Err(error) if track.is_mp3 => {
                 broken.get_or_insert_with(|| fault(samples, &reason(&error)));
             }

@@ -22,13 +22,13 @@ pub(crate) type ReceivedDigit = (Digit, u32);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum EventPosition {
-    /// It begins a press.
+    /// Starts a press.
     Start,
-    /// It begins another segment of a long press.
+    /// Starts another segment of a long press.
     Segment,
-    /// It updates or repeats the latest press.
+    /// Updates or repeats the latest press.
     Within,
-    /// It belongs to an earlier press, or is malformed.
+    /// Belongs to an earlier press, or is malformed.
     Stray,
 }
 
@@ -40,7 +40,7 @@ pub(crate) struct DigitReceiver {
     previous: Option<Report>,
     /// Duration of the latest press's earlier segments; `None` once it is reported.
     pending: Option<u32>,
-    /// Timestamp units for each of `telephone-event/8000`.
+    /// Ratio of the event clock rate to 8 kHz.
     units: u32,
 }
 
@@ -169,7 +169,7 @@ impl Report {
         self.ssrc != latest.ssrc || !(-MISORDER_MAX..=0).contains(&step)
     }
 
-    /// True if the same key is pressed again under the same timestamp: the duration starts over.
+    /// True if the same digit is repeated with the same timestamp, so that the duration restarts.
     fn presses_again(&self, latest: &Self) -> bool {
         let starts_over = if self.marker {
             latest.end || self.duration < latest.duration
@@ -179,7 +179,7 @@ impl Report {
         starts_over && !self.end && self.follows(latest)
     }
 
-    /// True if the press goes on under another timestamp or SSRC.
+    /// True if the press continues with another timestamp or SSRC.
     fn continues(&self, latest: &Self, drift_max: u32) -> bool {
         let Some(growth) = self.duration.checked_sub(latest.duration) else {
             return false;

@@ -1,10 +1,10 @@
-//! Writes the few instructions of eBPF that the program needs (RFC 9669).
+//! A minimal eBPF assembler (RFC 9669).
 //!
-//! There are no labels: a jump can only leave the program, and then the packet goes its usual way.
+//! There are no labels: a jump can only exit the program, which passes the packet on to the network stack.
 
 use std::os::fd::{AsRawFd, BorrowedFd};
 
-/// One instruction as the kernel reads it.
+/// An instruction in the kernel's encoding.
 #[derive(Clone, Copy, Debug)]
 #[repr(C)]
 pub(super) struct Instruction {
@@ -14,7 +14,7 @@ pub(super) struct Instruction {
     immediate: i32,
 }
 
-/// A helper takes its arguments in `R1` to `R5` and changes these; its result is in `R0`. `R10` points behind the stack.
+/// Helpers take arguments in `R1` to `R5`, clobber them, and return in `R0`. `R10` is the frame pointer.
 #[derive(Clone, Copy, Debug)]
 #[repr(u8)]
 pub(super) enum Register {
@@ -52,11 +52,11 @@ impl From<i32> for Operand {
     }
 }
 
-/// A number in memory: the register with the address, an offset, and its width.
+/// Base register, offset and width.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct MemoryOperand(pub(super) Register, pub(super) i16, pub(super) Width);
 
-/// Widths of 8, 16, 32 and 64 bits, with their codes.
+/// Access widths and their opcode bits.
 #[derive(Clone, Copy, Debug)]
 #[repr(u8)]
 pub(super) enum Width {
@@ -66,7 +66,7 @@ pub(super) enum Width {
     U64 = 0x18,
 }
 
-/// Arithmetic on 64 bits, with its codes.
+/// 64-bit ALU opcodes.
 #[derive(Clone, Copy, Debug)]
 #[repr(u8)]
 pub(super) enum Operation {
@@ -78,7 +78,7 @@ pub(super) enum Operation {
     Set = 0xb7,
 }
 
-/// Comparisons without a sign, with their codes.
+/// Unsigned conditional jump opcodes.
 #[derive(Clone, Copy, Debug)]
 #[repr(u8)]
 pub(super) enum Comparison {
@@ -89,22 +89,22 @@ pub(super) enum Comparison {
     Differs32 = 0x56,
 }
 
-/// Atomic operations on 64 bits, with their codes.
+/// 64-bit atomic opcodes.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Atomic {
-    /// Adds the register to the memory. The register gets the value before.
+    /// Adds the register to memory; the register receives the old value.
     FetchAdd = 0x01,
-    /// Stores the register if the memory equals `R0`. `R0` gets the value before.
+    /// Stores the register if memory equals `R0`; `R0` receives the old value.
     CompareAndSwap = 0xf1,
 }
 
-/// In the code of arithmetic and jumps: the operand is a register.
+/// ALU and jump opcode bit: the source operand is a register.
 const BY_REGISTER: u8 = 0x08;
 
 #[derive(Default)]
 pub(super) struct Assembler {
     instructions: Vec<Instruction>,
-    /// Positions of the jumps that leave the program.
+    /// Indices of the jumps to the early exit.
     leaving: Vec<usize>,
 }
 
@@ -126,7 +126,7 @@ impl Assembler {
         self.swap(to, place.2);
     }
 
-    /// Stores a number in the byte order of the network. This changes the register.
+    /// Stores in network byte order, clobbering the register.
     pub(super) fn store_be(&mut self, place: MemoryOperand, from: Register) {
         self.swap(from, place.2);
         self.store(place, from);
@@ -137,12 +137,14 @@ impl Assembler {
     }
 
     pub(super) fn load_map(&mut self, to: Register, map: BorrowedFd<'_>) {
-        // The source 1 says that the number is a descriptor. The instruction takes two places.
+        // Source register 1 (`BPF_PSEUDO_MAP_FD`) marks the immediate as a map descriptor. The instruction takes two
+        // slots.
         self.push(0x18, (to, Register::R1), 0, map.as_raw_fd());
         self.push(0, (Register::R0, Register::R0), 0, 0);
     }
 
-    /// Calls a helper of the kernel. No argument may be in one of the registers of the arguments before it.
+    /// Calls a kernel helper. Arguments are moved into `R1` to `R5` in order, so none may read a register that an
+    /// earlier one overwrites.
     pub(super) fn call(&mut self, helper: i32, arguments: &[Operand]) {
         use Register::{R0, R1, R2, R3, R4, R5};
         for (to, argument) in [R1, R2, R3, R4, R5].into_iter().zip(arguments) {
@@ -156,7 +158,7 @@ impl Assembler {
         self.leaving.push(self.instructions.len() - 1);
     }
 
-    /// Ends the program with the result in `R0`, or with `result_of_leaving` for all jumps.
+    /// Ends the program, which returns `R0`, or `early_exit_code` from any jump.
     pub(super) fn finish(mut self, result_of_leaving: i32) -> Vec<Instruction> {
         self.exit();
         for at in std::mem::take(&mut self.leaving) {
@@ -172,7 +174,7 @@ impl Assembler {
         self.push(0x95, (Register::R0, Register::R0), 0, 0);
     }
 
-    /// Changes between the byte orders of the machine and the network.
+    /// Converts between host and network byte order.
     fn swap(&mut self, register: Register, width: Width) {
         let bits = match width {
             Width::U8 => return,

@@ -1,7 +1,7 @@
-//! Routes to phones, and the filters that run the program at interfaces (rtnetlink(7), tc-bpf(8)).
+//! Route lookups, and the tc filters that run the program (rtnetlink(7), tc-bpf(8)).
 //!
-//! A filter belongs to its interface and outlives this process; that is why sound goes on after a death. It does
-//! nothing once its lanes have run out, and the next process replaces it.
+//! A filter belongs to its interface and outlives the process, which is why audio continues after a crash. It is inert
+//! once its entries have used up their lead, and the next process replaces it.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -27,18 +27,18 @@ use super::RtpEndpoints;
 use crate::limits;
 use crate::socket::TOS_VOICE;
 
-/// Filters run in the order of these numbers. Those of the operator usually have small ones, and so come first.
+/// Filters run in priority order. An operator's filters usually have lower values and run first.
 const PRIORITY: u32 = 30_000;
-/// Room for an answer of the kernel: one route, or a refusal that repeats the request.
+/// Buffer size for a netlink reply: one route, or an error that echoes the request.
 const ANSWER_BYTES: usize = 4_096;
 
-/// The interfaces of this machine, as far as the program runs at them.
+/// The interfaces that the program is attached to.
 pub(super) struct Interfaces {
     socket: Socket,
     program: OwnedFd,
-    /// The number of our filters. Each process on a machine has one of its own.
+    /// Our filter handle, unique per process on a host.
     handle: u16,
-    /// The name of this socket keeps other processes from taking the number. It is free again when this one dies.
+    /// This abstract socket reserves the handle until the process exits.
     _claim: UnixDatagram,
     attached: BTreeSet<u32>,
 }
@@ -55,7 +55,7 @@ impl Interfaces {
         Ok(Self { socket: Socket::new(NETLINK_ROUTE)?, program, handle, _claim, attached: BTreeSet::new() })
     }
 
-    /// The interface by which the socket of a leg sends to its phone.
+    /// The egress interface from a leg's socket to its far end.
     pub(super) fn route(&self, ends: RtpEndpoints) -> io::Result<u32> {
         let mut question = RouteMessage::default();
         question.header.address_family = AddressFamily::Inet;
@@ -65,7 +65,7 @@ impl Interfaces {
         question.attributes = vec![
             RouteAttribute::Source(RouteAddress::Inet(*ends.local.ip())),
             RouteAttribute::Destination(RouteAddress::Inet(*ends.phone.ip())),
-            // The kernel routes the program's packets as those of root.
+            // The kernel routes the program's packets as UID 0.
             RouteAttribute::Uid(0),
         ];
         let answer = self.ask(RouteNetlinkMessage::GetRoute(question), 0)?;
@@ -77,7 +77,7 @@ impl Interfaces {
         for attribute in &route.attributes {
             match attribute {
                 RouteAttribute::Oif(number) => interface = Some(*number),
-                // The program cannot put a packet into a tunnel that belongs to a route.
+                // The program cannot apply per-route tunnel encapsulation.
                 RouteAttribute::EncapType(_) => is_plain = false,
                 _ => {}
             }
@@ -86,8 +86,8 @@ impl Interfaces {
         interface.ok_or_else(|| io::ErrorKind::Unsupported.into())
     }
 
-    /// Gives an interface the queueing discipline that filters need. That one queues nothing and is never removed, since
-    /// others may use it too. While it is added, the interface sends nothing for a few milliseconds.
+    /// Adds the `clsact` qdisc that filters need. It queues nothing and is never removed, since others may share it.
+    /// Adding it stalls the interface for a few milliseconds.
     pub(super) fn add_qdisc(&self, interface: u32) -> io::Result<()> {
         let mut discipline = TcMessage::with_index(interface as i32);
         discipline.header.parent = TcHandle::CLSACT;
@@ -100,7 +100,7 @@ impl Interfaces {
         }
     }
 
-    /// Has the program see all IPv4 packets that arrive at an interface, unless it does already.
+    /// Attaches the program to an interface's IPv4 ingress. Idempotent.
     pub(super) fn attach(&mut self, interface: u32) -> io::Result<()> {
         if self.attached.contains(&interface) {
             return Ok(());
@@ -137,7 +137,7 @@ impl Interfaces {
         filter
     }
 
-    /// Sends a request that has exactly one answer. `None` if that is a mere acknowledgement.
+    /// Sends a request and reads its single reply; `None` for a plain ACK.
     fn ask(&self, request: RouteNetlinkMessage, flags: u16) -> io::Result<Option<RouteNetlinkMessage>> {
         let mut request = NetlinkMessage::from(request);
         request.header.flags = NLM_F_REQUEST | flags;
@@ -145,7 +145,7 @@ impl Interfaces {
         let mut bytes = vec![0; request.buffer_len()];
         request.serialize(&mut bytes);
         self.socket.send(&bytes, 0)?;
-        // The kernel answers while it takes the request, so there is nothing to wait for.
+        // The kernel replies synchronously during the send.
         let mut bytes = Vec::with_capacity(ANSWER_BYTES);
         self.socket.recv(&mut bytes, libc::MSG_DONTWAIT)?;
         let answer = NetlinkMessage::deserialize(&bytes).map_err(io::Error::other)?;
@@ -157,7 +157,7 @@ impl Interfaces {
     }
 }
 
-/// The interface that has an IPv4 address of this machine.
+/// The index of the interface with this local IPv4 address.
 pub(super) fn interface_with(address: IpAddr) -> Option<u32> {
     let has_it = |one: &InterfaceAddress| {
         let own = one.address.as_ref().and_then(|own| own.as_sockaddr_in());

@@ -1,8 +1,8 @@
-//! A lane: the way of one phone's packets through the kernel, to another phone.
+//! A relay entry: forwards one far end's packets to another inside the kernel.
 //!
-//! A worker and the kernel share its [`RelayRecord`] without a lock. The kernel sends a packet only after it has raised the
-//! count in `state` by compare-and-swap, and the worker closes the lane in the same word. So the count at the close is
-//! final. The worker changes the description of the packets only while the lane is closed.
+//! A worker and the kernel share its [`RelayRecord`] without a lock. The kernel sends a packet only after incrementing
+//! the count in `state` by compare-and-swap, and the worker closes the entry in the same word, so the count at close is
+//! final. The worker changes the header templates only while the entry is closed.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{AcqRel, Acquire, Relaxed, Release};
@@ -13,42 +13,42 @@ use super::{KernelRelay, Request, RtpEndpoints, key};
 use crate::limits;
 use crate::rtp::{HEADER, Header};
 
-/// The lowest bit of `state`: the lane is open. The other bits count the packets.
+/// Bit 0 of `state`: the entry is open. The other bits count packets.
 pub(super) const OPEN: u64 = 1;
-/// Times of arrival that a record keeps. A power of two.
+/// Arrival times per record. Must be a power of two.
 pub(super) const ARRIVALS: usize = 32;
-/// Bytes of the headers of IPv4 and UDP, without options.
+/// IPv4 and UDP header sizes, without options.
 pub(super) const IP_HEADER: u32 = 20;
 pub(super) const UDP_HEADER: u32 = 8;
 
-/// A lane in the memory of the kernel. Any bytes are a valid record.
+/// The state of an entry, shared with the kernel. Any bit pattern is valid.
 #[repr(C)]
 pub(super) struct RelayRecord {
-    /// [`OPEN`], and the count of packets. It only rises, so no value comes a second time.
+    /// [`OPEN`] and the packet count. The count is monotonic, so no value repeats.
     pub(super) state: AtomicU64,
     /// The kernel stops at this count.
     pub(super) allowed: AtomicU64,
-    /// The interface by which the phone is reached, or 0. Its packets count only if they come by the same one.
+    /// The egress interface to the far end, or 0. Its packets match only if they arrive on the same one.
     pub(super) interface: AtomicU32,
-    /// The kernel notes that interface here when a packet has come by it.
+    /// Set to that interface by the kernel once a packet has arrived on it.
     pub(super) seen_at: AtomicU32,
-    /// Bytes of a packet with its IP header.
+    /// Packet length, including the IP header.
     pub(super) length: AtomicU32,
-    /// The step of the timestamps.
+    /// Timestamp increment per packet.
     pub(super) samples: AtomicU32,
     pub(super) received: RtpBase,
     pub(super) sent: RtpBase,
-    /// Addresses and ports of the packets that are sent, and their interface.
+    /// Addresses, ports and interface for outbound packets.
     pub(super) sent_key: [AtomicU32; 3],
     pub(super) sent_by: AtomicU32,
-    /// When the last packets came, in nanoseconds. The count of a packet says where its time stands.
+    /// Recent arrival times in nanoseconds, indexed by packet count.
     pub(super) arrivals: [AtomicU64; ARRIVALS],
 }
 
-/// The RTP header that a packet with the count 0 would have.
+/// The RTP header extrapolated back to count 0.
 #[repr(C)]
 pub(super) struct RtpBase {
-    /// The first two bytes: version 2, no options, no marker, and the payload type.
+    /// The first two bytes: version 2, no padding, extension, CSRCs or marker, and the payload type.
     pub(super) kind: AtomicU32,
     pub(super) sequence: AtomicU32,
     pub(super) timestamp: AtomicU32,
@@ -73,31 +73,31 @@ impl RelayRecord {
         self.interface.store(interface.unwrap_or(0), Relaxed);
     }
 
-    /// Forgets the phone, so that the record can serve another one.
+    /// Resets the record for reuse.
     pub(super) fn clear(&self) {
         self.set_interface(None);
         self.seen_at.store(0, Relaxed);
     }
 }
 
-/// Packets that follow each other without a gap. Each has as many bytes of sound as samples.
+/// A run of consecutive packets with one payload byte per sample.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PacketRun {
-    /// The header of the first one as it comes, and as it is sent.
+    /// The first packet's inbound and outbound headers.
     pub(crate) received: Header,
     pub(crate) sent: Header,
     pub(crate) samples: u16,
 }
 
-/// The lane for the packets of one phone. The kernel forgets the phone when this is dropped.
+/// The relay entry for one far end's packets. Dropping it removes it from the kernel.
 #[derive(Debug)]
 pub(crate) struct RelayEntry {
     relay: Arc<KernelRelay>,
     number: u32,
     ends: RtpEndpoints,
-    /// The count up to which the worker knows the packets.
+    /// The packet count that the worker has accounted for.
     taken: u64,
-    /// Packets that the kernel may send beyond those.
+    /// How many packets the kernel may forward beyond that.
     lead: u64,
 }
 
@@ -110,15 +110,14 @@ impl RelayEntry {
         self.ends
     }
 
-    /// Has the kernel send these packets to the phone of the lane `to`. False if it has not yet seen a packet of each
-    /// phone. Such a packet proves that the phone is reached as its addresses say: this machine does not translate
-    /// them, and does not encrypt the packets with IPsec.
+    /// Starts forwarding these packets to the far end of `to`. False until the kernel has seen a packet from both far
+    /// ends, which proves that this host applies neither NAT nor IPsec to them.
     pub(crate) fn open(&mut self, packets: &PacketRun, to: &Self) -> bool {
         let (Some(_), Some(sent_by)) = (self.proven_interface(), to.proven_interface()) else {
             return false;
         };
         let record = self.relay.record(self.number);
-        // One count is left out, so that a packet that the kernel was judging at the last close fails its swap.
+        // Skip one count, so that a packet in flight during the last close fails its compare-and-swap.
         let count = (record.state.load(Acquire) >> 1) + 1;
         let samples = u32::from(packets.samples);
         let headers = IP_HEADER + UDP_HEADER + HEADER as u32;
@@ -139,17 +138,17 @@ impl RelayEntry {
         true
     }
 
-    /// True if the open lane still sends by the interface at which the phone of `to` is reached.
+    /// True if the open entry still uses the right egress interface for `to`.
     pub(crate) fn routes_to(&self, to: &Self) -> bool {
         to.proven_interface() == Some(self.record().sent_by.load(Relaxed))
     }
 
-    /// The kernel sends nothing more. [`RelayEntry::pop_arrival`] tells the last packets.
+    /// Stops forwarding. [`RelayEntry::pop_arrival`] still returns the remaining packets.
     pub(crate) fn close(&self) {
         self.record().state.fetch_and(!OPEN, AcqRel);
     }
 
-    /// The time of arrival of the next packet that the kernel has sent. For each one taken it may send one more.
+    /// Pops the arrival time of the next forwarded packet. Each pop lets the kernel forward one more.
     pub(crate) fn pop_arrival(&mut self) -> Option<Instant> {
         let record = self.relay.record(self.number);
         if record.state.load(Acquire) >> 1 <= self.taken {

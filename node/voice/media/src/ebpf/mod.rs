@@ -1,22 +1,21 @@
-//! The kernel relay: the kernel passes on the ordinary packets of a talk, without waking a worker.
+//! The kernel relay: forwards the in-sequence RTP of bridged calls without waking a worker.
 //!
-//! That costs less, and it goes on for a moment after this process has died or stopped. The moment
-//! ([`limits::LANE_LEAD`]) is long enough for another node to take the talk over, so nobody hears the death.
+//! This saves CPU, and forwarding continues briefly after the process crashes or stalls. That lead
+//! ([`limits::KERNEL_RELAY_LEAD`]) is long enough for another node to take the call over without an audio gap.
 //!
-//! The kernel decides nothing. A worker that has just relayed a packet opens a [`RelayEntry`]: it says exactly which
-//! packets come next, and how it would have sent them. The kernel sends these and counts them. Every other packet
-//! reaches the socket as always, and the worker closes the lane before it looks at that packet. So a packet is sent
-//! either by the kernel or by the worker, and never by both.
+//! The kernel makes no decisions. After relaying a packet, a worker opens a [`RelayEntry`] that specifies exactly which
+//! packets come next and how to rewrite them. The kernel forwards and counts those. Any other packet reaches the socket
+//! as usual, and the worker closes the entry before processing it, so no packet is sent by both.
 //!
 //! | Module | Content |
 //! |---|---|
-//! | `lane` | the memory that a worker shares with the kernel |
-//! | `program`, `assembler` | the eBPF program that sees each packet as it arrives |
-//! | `interfaces` | routes, and the filters that run the program (netlink) |
-//! | `system` | system calls for eBPF |
+//! | `entry` | memory shared between a worker and the kernel |
+//! | `program`, `assembler` | the eBPF ingress program |
+//! | `interfaces` | routes, and the tc filters that run the program (netlink) |
+//! | `system` | eBPF system calls |
 //!
-//! Workers make no system call for all this; a thread of its own does. It needs Linux 5.12 and the capabilities
-//! CAP_BPF and CAP_NET_ADMIN. Only IPv4 is relayed.
+//! A dedicated thread makes all these system calls, so workers make none. Requires Linux 5.12, CAP_BPF and
+//! CAP_NET_ADMIN. Only IPv4 is relayed.
 
 mod assembler;
 mod interfaces;
@@ -47,7 +46,7 @@ pub(crate) struct RtpEndpoints {
     pub(crate) local: SocketAddrV4,
 }
 
-/// Addresses and ports in the order in which they stand in the headers of IPv4 and UDP.
+/// Addresses and ports in IPv4 and UDP header order.
 type Key = [u8; 12];
 
 fn key(source: SocketAddrV4, destination: SocketAddrV4) -> Key {
@@ -59,8 +58,8 @@ fn key(source: SocketAddrV4, destination: SocketAddrV4) -> Key {
     key
 }
 
-/// Work for the thread of the system calls. Each lane has one `Add` and one `Remove`, and `Route` is left out while
-/// much is waiting, so the queue is bounded.
+/// A request to the control thread. Each entry sends one `Add` and one `Remove`, and `Route` is skipped under backlog,
+/// so the queue is bounded.
 enum Request {
     Add(u32, RtpEndpoints),
     Route(u32, RtpEndpoints),
@@ -70,10 +69,10 @@ enum Request {
 
 pub(crate) struct KernelRelay {
     records: RelayRecordMap,
-    /// Numbers of the records that no lane has.
+    /// Indices of unused records.
     free: Receiver<u32>,
     requests: Sender<Request>,
-    /// One moment on our clock, and on that of the kernel in nanoseconds.
+    /// The same instant on our clock and on the kernel's, in nanoseconds.
     origin: (Instant, u64),
 }
 
@@ -84,9 +83,9 @@ impl std::fmt::Debug for KernelRelay {
 }
 
 impl KernelRelay {
-    /// Loads the program, and starts the thread. The interface with the address `own` is prepared now, while no sound
-    /// can be lost by that. Others are prepared when a lane needs them.
-    /// `None` if that is not possible here; the log says why.
+    /// Loads the program and starts the control thread. The interface with `local_ip` is prepared now, while that
+    /// cannot drop audio; others are prepared on demand. Logs the reason and returns `None` if the relay is
+    /// unavailable.
     pub(crate) fn start(own: IpAddr) -> Option<(Arc<Self>, JoinHandle<()>)> {
         let started = Self::load(own);
         match &started {
@@ -113,7 +112,7 @@ impl KernelRelay {
         }
         let (freed, free) = bounded(limits::LANES as usize);
         for number in 0..limits::LANES {
-            // The queue has room for all.
+            // The channel has capacity for every index.
             let _ = freed.try_send(number);
         }
         let (requests, inbox) = unbounded();
@@ -124,12 +123,12 @@ impl KernelRelay {
         Ok((relay, thread.spawn(run)?))
     }
 
-    /// Has the thread remove the program from all interfaces, and end.
+    /// Asks the control thread to detach the program from all interfaces and exit.
     pub(crate) fn stop(&self) {
         self.request(Request::Stop);
     }
 
-    /// A closed lane for the packets that a phone sends to a leg. `None` if all lanes are in use.
+    /// Allocates a closed entry for a leg's inbound packets. `None` if all are in use.
     pub(crate) fn allocate_entry(self: &Arc<Self>, ends: RtpEndpoints) -> Option<RelayEntry> {
         let number = self.free.try_recv().ok()?;
         self.request(Request::Add(number, ends));
@@ -137,7 +136,7 @@ impl KernelRelay {
     }
 
     fn request(&self, request: Request) {
-        // Without the thread there is no program on any interface.
+        // If the thread has exited, the program is already detached.
         let _ = self.requests.send(request);
     }
 
@@ -145,19 +144,19 @@ impl KernelRelay {
         &self.records.all()[number as usize]
     }
 
-    /// The moment that the kernel's clock calls so.
+    /// Converts a kernel timestamp to an `Instant`.
     fn instant(&self, kernel_ns: u64) -> Instant {
         let (ours, theirs) = self.origin;
         ours + Duration::from_nanos(kernel_ns.saturating_sub(theirs))
     }
 }
 
-/// Makes the system calls that lanes need.
+/// The control thread: makes the system calls for relay entries.
 struct Keeper {
     relay: Arc<KernelRelay>,
     table: RelayIndexMap,
     interfaces: Interfaces,
-    /// Interfaces that did not take the program. Each is logged once.
+    /// Interfaces where attaching failed. Each is logged once.
     refused: BTreeSet<u32>,
     freed: Sender<u32>,
 }
@@ -167,7 +166,7 @@ impl Keeper {
         for request in inbox {
             match request {
                 Request::Add(number, ends) => {
-                    // Without its entry the lane never sees a packet, and the worker relays them all.
+                    // If this fails, the kernel matches no packet and the worker relays them all.
                     let _ = self.table.insert(&key(ends.phone, ends.local), number);
                     self.route(number, ends);
                 }
@@ -183,7 +182,7 @@ impl Keeper {
         self.interfaces.detach_all();
     }
 
-    /// Finds the interface by which the phone is reached, and sees to it that the program runs there.
+    /// Looks up the egress interface for the far end and attaches the program to it.
     fn route(&mut self, number: u32, ends: RtpEndpoints) {
         let interface = self.interfaces.route(ends).ok();
         let interface = interface.filter(|interface| self.attach(*interface));

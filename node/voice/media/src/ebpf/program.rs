@@ -1,7 +1,7 @@
-//! The eBPF program. It sees each packet that arrives at an interface, before the firewall does.
+//! The eBPF program, which runs at tc ingress, before the firewall.
 //!
-//! It sends a packet on only if that is exactly the next one of an open lane: same addresses, ports, length,
-//! payload type and SSRC, with the next sequence number and timestamp. It changes no other packet.
+//! It forwards a packet only if it is exactly the next one of an open entry: same addresses, ports, length, payload
+//! type and SSRC, with the next sequence number and timestamp. Other packets are untouched.
 
 use std::mem::offset_of;
 use std::os::fd::BorrowedFd;
@@ -15,31 +15,31 @@ use super::assembler::{Assembler, Atomic, Instruction, MemoryOperand, Operand, R
 use super::lane::{ARRIVALS, IP_HEADER, OPEN, RelayRecord, RtpBase};
 use crate::socket::TOS_VOICE;
 
-/// The kernel's description of the packet, the record of its lane, the state of that, and the scratch memory.
+/// Registers for the `__sk_buff`, the relay record, its state, and the scratch memory.
 const PACKET: Register = R6;
 const LANE: Register = R7;
 const STATE: Register = R8;
 const SCRATCH: Register = R9;
-/// The count in the state, from [`load_count`] to the next call of a helper.
+/// The packet count; valid from [`load_count`] until the next helper call.
 const COUNT: Register = R3;
 
-/// Memory that each processor has for the packet at hand. The stack will not do: for a process with few capabilities,
-/// many kernels refuse programs that write parts of a word there.
+/// Per-CPU scratch memory for the current packet. The stack is unsuitable: many kernels reject partial-word stack
+/// writes from a process with limited capabilities.
 pub(super) type Scratch = [u64; 11];
-/// Places in it: the headers as they came and as they are sent, and the interface for sending.
+/// Scratch offsets: inbound headers, outbound headers and egress interface.
 const RECEIVED: i16 = 0;
 const SENT: i16 = 40;
 const SENT_BY: MemoryOperand = MemoryOperand(SCRATCH, 80, U32);
 
-/// The result `TC_ACT_UNSPEC`: other filters decide, or the packet goes its usual way.
+/// Passes the packet on to other filters or the network stack.
 const NOT_OURS: i32 = -1;
 const ETHERNET_HEADER: i32 = 14;
 const DO_NOT_FRAGMENT: i32 = 0x4000;
-/// The flag "more fragments", and the offset of a fragment.
+/// Mask for the "more fragments" flag and the fragment offset.
 const FRAGMENTED: i32 = 0x3fff;
 const TIME_TO_LIVE: i32 = 64;
 
-/// Offsets in the headers of IPv4 (RFC 791), UDP (RFC 768) and RTP (RFC 3550), one behind the other.
+/// Offsets into the concatenated IPv4 (RFC 791), UDP (RFC 768) and RTP (RFC 3550) headers.
 mod at {
     pub(super) const VERSION: i16 = 0;
     pub(super) const TOS: i16 = 1;
@@ -71,7 +71,7 @@ mod packet {
     pub(super) const IFINDEX: MemoryOperand = MemoryOperand(PACKET, 40, U32);
 }
 
-/// Numbers and flags of the kernel's helpers, with the names that they have in bpf-helpers(7).
+/// Helper IDs and flags, named as in bpf-helpers(7).
 mod helper {
     pub(super) const MAP_LOOKUP_ELEM: i32 = 1;
     pub(super) const KTIME_GET_NS: i32 = 5;
@@ -86,11 +86,11 @@ mod helper {
     pub(super) const F_PSEUDO_HDR: i32 = 0x10;
     /// A packet without a checksum stays without one.
     pub(super) const F_MARK_MANGLED_0: i32 = 0x20;
-    /// Bytes of `struct bpf_xfrm_state`.
+    /// Size of `struct bpf_xfrm_state`.
     pub(super) const XFRM_STATE: i32 = 28;
 }
 
-/// A field of the lane's record.
+/// A field of the relay record.
 macro_rules! lane {
     ($width:expr, $($field:tt)+) => {
         MemoryOperand(LANE, offset_of!(RelayRecord, $($field)+) as i16, $width)
@@ -98,7 +98,7 @@ macro_rules! lane {
 }
 
 pub(super) struct Maps<'a> {
-    /// The numbers of the records, by addresses and ports.
+    /// Record indices by addresses and ports.
     pub(super) table: BorrowedFd<'a>,
     pub(super) records: BorrowedFd<'a>,
     pub(super) scratch: BorrowedFd<'a>,
@@ -116,7 +116,7 @@ pub(super) fn assemble(maps: &Maps<'_>) -> Vec<Instruction> {
     code.finish(NOT_OURS)
 }
 
-/// Goes on for a whole datagram of UDP over IPv4 that is for this machine.
+/// Exits unless the packet is an unfragmented IPv4 UDP datagram for this host.
 fn read_headers(code: &mut Assembler, scratch: BorrowedFd<'_>) {
     let ipv4 = i32::from((libc::ETH_P_IP as u16).to_be());
     expect(code, packet::PROTOCOL, ipv4);
@@ -139,12 +139,12 @@ fn read_headers(code: &mut Assembler, scratch: BorrowedFd<'_>) {
     code.exit_if(R1, Differs, 0);
 }
 
-/// Goes on for a packet from the phone of a lane, and notes that one has come.
+/// Exits unless the packet matches an entry, and records its ingress interface.
 fn find_lane(code: &mut Assembler, maps: &Maps<'_>) {
     look_up(code, maps.table, Address(SCRATCH, RECEIVED + at::ADDRESSES));
     look_up(code, maps.records, R0.into());
     code.compute(LANE, Set, R0);
-    // IPsec has opened this packet. Packets to its sender have to be encrypted, and only a socket does that.
+    // Skip packets decrypted by IPsec: replies must be encrypted, which only the socket path does.
     let (room, length) = (Address(SCRATCH, SENT), Number(helper::XFRM_STATE));
     let arguments = [PACKET.into(), Number(0), room, length, Number(0)];
     code.call(helper::SKB_GET_XFRM_STATE, &arguments);
@@ -155,7 +155,7 @@ fn find_lane(code: &mut Assembler, maps: &Maps<'_>) {
     code.store(lane!(U32, seen_at), R1);
 }
 
-/// Goes on if the lane is open, and waits for just this packet.
+/// Exits unless the entry is open and expects exactly this packet.
 fn expect_next_packet(code: &mut Assembler) {
     // An atomic operation, so that no field is read before the state.
     code.compute(STATE, Set, 0);
@@ -206,7 +206,7 @@ fn make_headers(code: &mut Assembler) {
     code.store(SENT_BY, R1);
 }
 
-/// Notes the time, and counts the packet. Goes on only if the state is still that with which the packet was judged.
+/// Records the arrival time and counts the packet. Exits if the state has changed since the packet was matched.
 fn count(code: &mut Assembler) {
     code.call(helper::KTIME_GET_NS, &[]);
     load_count(code);
@@ -222,8 +222,8 @@ fn count(code: &mut Assembler) {
     code.exit_if(R0, Differs, STATE);
 }
 
-/// Puts the new headers into the packet, and sends it. The checksums are adjusted and not computed anew (RFC 1624), so
-/// a packet that was damaged on its way here still has a wrong one.
+/// Rewrites the headers and sends the packet. Checksums are updated incrementally (RFC 1624), so a packet corrupted on
+/// its way here still fails its checksum.
 fn send(code: &mut Assembler) {
     let (to, length) = (Number(ETHERNET_HEADER), Number(at::END.into()));
     let arguments = [PACKET.into(), to, Address(SCRATCH, SENT), length, Number(0)];
@@ -248,8 +248,8 @@ fn send(code: &mut Assembler) {
     code.call(helper::REDIRECT_NEIGH, &arguments);
 }
 
-/// Computes in `R1` each field of the RTP header that the stream at this offset of the record has for the present
-/// packet. `then` is given the field's place in the headers.
+/// Computes each RTP header field of the current packet into `R1`, from the [`RtpBase`] at record offset `stream`, and
+/// calls `emit` with the field's offset and width.
 fn each_field_of_rtp(code: &mut Assembler, stream: usize, then: impl Fn(&mut Assembler, i16, Width)) {
     let field = |offset: usize| MemoryOperand(LANE, (stream + offset) as i16, U32);
     load_count(code);
@@ -273,7 +273,7 @@ fn load_count(code: &mut Assembler) {
     code.compute(COUNT, ShiftRight, 1);
 }
 
-/// Goes on if the map has the key at this address. `R0` is the address of its value then.
+/// Exits unless the map contains the key at this address. Leaves a pointer to the value in `R0`.
 fn look_up(code: &mut Assembler, map: BorrowedFd<'_>, key: Operand) {
     code.load_map(R1, map);
     code.call(helper::MAP_LOOKUP_ELEM, &[R1.into(), key]);
@@ -285,7 +285,7 @@ fn expect(code: &mut Assembler, place: MemoryOperand, value: i32) {
     code.exit_if(R1, Differs, value);
 }
 
-/// Goes on if a field of the headers has the value in `R1`.
+/// Exits unless a header field equals `R1`.
 fn expect_on_wire(code: &mut Assembler, place: MemoryOperand) {
     code.load_be(R2, place);
     code.exit_if(R2, Differs32, R1);

@@ -1,6 +1,6 @@
-//! The system call bpf(2): maps and a program.
+//! Wrappers for bpf(2): maps and program loading.
 //!
-//! Each unsafe block is one call. The kernel reads through the addresses in a request only during that call.
+//! Each unsafe block is one call. The kernel dereferences the pointers in a request only during that call.
 
 #![allow(unsafe_code)]
 
@@ -28,10 +28,10 @@ const F_MMAPABLE: u32 = 1 << 10;
 
 /// The name that `tc filter` and `bpftool` show.
 const NAME: [u8; 16] = *b"strowger_rtp\0\0\0\0";
-/// The kernel gives up loading when a signal comes, and is asked again so often.
+/// Load attempts: the kernel aborts a load when a signal arrives.
 const LOAD_TRIES: usize = 5;
 
-/// The beginnings of `union bpf_attr` for the commands. The kernel takes the rest for zeroes.
+/// Prefixes of `union bpf_attr` for each command. The kernel treats the rest as zero.
 #[repr(C)]
 struct MapCreate {
     kind: u32,
@@ -60,7 +60,7 @@ struct ProgramLoad {
     name: [u8; 16],
 }
 
-/// The numbers of the records, by the addresses and ports of their packets.
+/// Maps a packet's addresses and ports to a record index.
 pub(super) struct RelayIndexMap(OwnedFd);
 
 impl RelayIndexMap {
@@ -86,20 +86,20 @@ impl RelayIndexMap {
     }
 }
 
-/// The records of all lanes, in memory that the kernel shares with this process.
+/// All relay records, in memory shared with the kernel.
 pub(super) struct RelayRecordMap {
     map: OwnedFd,
     all: NonNull<[RelayRecord]>,
 }
 
-// SAFETY: the memory belongs to this value, and a record consists of atomic numbers only.
+// SAFETY: this value owns the mapping, and a record contains only atomics.
 unsafe impl Send for RelayRecordMap {}
 // SAFETY: as above.
 unsafe impl Sync for RelayRecordMap {}
 
 impl RelayRecordMap {
     pub(super) fn new(entries: u32) -> io::Result<Self> {
-        // The kernel puts the values of an array at multiples of eight bytes.
+        // The kernel aligns array values to eight bytes.
         const { assert!(size_of::<RelayRecord>().is_multiple_of(8)) };
         let map = map::<u32, RelayRecord>(MAP_TYPE_ARRAY, entries, F_MMAPABLE)?;
         let (count, descriptor) = (entries as usize, map.as_raw_fd());
@@ -117,8 +117,8 @@ impl RelayRecordMap {
     }
 
     pub(super) fn all(&self) -> &[RelayRecord] {
-        // SAFETY: the memory is mapped until this value is dropped. Any bytes are a valid record, and others may
-        // change atomic numbers at any time.
+        // SAFETY: the memory stays mapped until this value is dropped. Any bit pattern is a valid record, and atomics
+        // may be modified concurrently.
         unsafe { self.all.as_ref() }
     }
 }
@@ -131,18 +131,18 @@ impl Drop for RelayRecordMap {
     }
 }
 
-/// A map with the scratch memory of each processor.
+/// Creates the per-CPU scratch map.
 pub(super) fn create_scratch_map() -> io::Result<OwnedFd> {
     map::<u32, Scratch>(MAP_TYPE_PERCPU_ARRAY, 1, 0)
 }
 
-/// Has the kernel verify and compile a filter for packets.
+/// Loads a tc classifier, which the kernel verifies and compiles.
 pub(super) fn load_program(instructions: &[Instruction]) -> io::Result<OwnedFd> {
     let request = ProgramLoad {
         kind: PROG_TYPE_SCHED_CLS,
         length: instructions.len() as u32,
         instructions: address(instructions.as_ptr()),
-        // The program uses no helper that asks for a particular licence.
+        // The program uses no GPL-only helper.
         licence: address(c"".as_ptr()),
         unused: [0; 6],
         name: NAME,
@@ -156,10 +156,10 @@ pub(super) fn load_program(instructions: &[Instruction]) -> io::Result<OwnedFd> 
     owned_fd(bpf(PROG_LOAD, &request)?)
 }
 
-/// The present time on the clock that the program reads.
+/// The current time on the clock that the program reads.
 pub(super) fn monotonic_ns() -> u64 {
     let mut time = libc::timespec::default();
-    // SAFETY: writes one time value that lives during the call.
+    // SAFETY: writes one `timespec`, which outlives the call.
     unsafe { libc::syscall(libc::SYS_clock_gettime, libc::CLOCK_MONOTONIC, &raw mut time) };
     time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
 }
@@ -176,8 +176,8 @@ fn address<T>(of: *const T) -> u64 {
 
 fn bpf<R>(command: libc::c_int, request: &R) -> io::Result<libc::c_int> {
     let (request, bytes) = (ptr::from_ref(request), size_of::<R>());
-    // SAFETY: the kernel only reads the request, and the memory at the addresses in it. The callers in this file keep
-    // that memory during the call, and it is as long as the map or the request says.
+    // SAFETY: the kernel only reads the request and the memory it points to. Callers in this file keep that memory
+    // alive during the call, and it has the size that the map or request specifies.
     let result = unsafe { libc::syscall(libc::SYS_bpf, command, request, bytes) };
     if result < 0 {
         return Err(io::Error::last_os_error());

@@ -1,4 +1,4 @@
-//! What the child is asked to do, and what it reports. Documents are files in its working directory.
+//! Jobs for the child process, and their results. Documents are files in its working directory.
 
 use serde::{Deserialize, Serialize};
 
@@ -34,7 +34,7 @@ pub struct Settings {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
     pub pages: u32,
-    /// Whether it ran over T.38.
+    /// Whether the fax used T.38.
     pub t38: bool,
     /// The last modem speed, in bit/s.
     pub bit_rate: u32,

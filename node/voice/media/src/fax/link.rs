@@ -14,14 +14,14 @@ pub struct T38 {
     pub datagram_bytes: u16,
     /// `T38MaxBitRate`.
     pub bit_rate: u16,
-    /// Whether datagrams repeat their predecessors.
+    /// Whether UDPTL redundancy is enabled.
     pub redundancy: bool,
 }
 
 /// One datagram. The modem sends only `Audio` and `Udptl`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Message<'a> {
-    /// This many samples of time have passed, at 8 kHz.
+    /// Advances the clock by this many 8 kHz samples.
     Tick(u16),
     Audio {
         sequence: u16,
@@ -30,7 +30,7 @@ pub enum Message<'a> {
         pcm: &'a [u8],
     },
     Udptl(&'a [u8]),
-    /// The call now carries T.38, or else audio.
+    /// The call has switched to T.38, or to audio if `None`.
     Transport(Option<T38>),
     /// The received fax is stored, so its last page may be confirmed.
     Stored,
@@ -38,10 +38,10 @@ pub enum Message<'a> {
 }
 
 impl<'a> Message<'a> {
-    /// Sends it without allocating.
+    /// Sends the message without allocating.
     ///
     /// # Errors
-    /// It is too long, the socket is full, or the other end is closed.
+    /// The message is too long, the socket buffer is full, or the peer has closed.
     pub fn send(self, socket: &UnixDatagram) -> io::Result<()> {
         let (kind, short, long, body): (u8, u16, u32, &[u8]) = match self {
             Self::Tick(samples) => (0, samples, 0, &[]),
@@ -63,10 +63,10 @@ impl<'a> Message<'a> {
         socket.send(&buffer[..length]).map(drop)
     }
 
-    /// Receives the next one.
+    /// Receives the next message.
     ///
     /// # Errors
-    /// None is waiting, or it is malformed.
+    /// No message is pending, or it is malformed.
     pub fn receive(socket: &UnixDatagram, buffer: &'a mut [u8; MESSAGE_BYTES_MAX]) -> io::Result<Self> {
         let length = socket.recv(buffer)?;
         Self::parse(&buffer[..length]).ok_or_else(|| io::ErrorKind::InvalidData.into())

@@ -65,7 +65,7 @@ impl Program {
         Ok(fs::read(child.directory.path().join(PNG))?)
     }
 
-    /// Starts a modem that sends `tiff`, or else receives. Returns it with its [link](crate::fax::link).
+    /// Starts a modem that sends `tiff`, or receives if `None`. Returns it with its [link](crate::fax::link).
     pub fn spawn_modem(&self, settings: Settings, tiff: Option<&[u8]>) -> Result<(Modem, UnixDatagram), FaxError> {
         let job = match tiff {
             Some(_) => Job::Send(settings),
@@ -81,6 +81,7 @@ impl Program {
         let directory = tempfile::Builder::new().prefix("strowger-fax").permissions(private).tempdir()?;
         fs::write(directory.path().join(INPUT), input)?;
         fs::write(directory.path().join(JOB), serde_json::to_vec(job).map_err(std::io::Error::from)?)?;
+        // The child parses untrusted input, so it gets only the environment variables that it needs.
         let inherited = ["PATH", "LD_LIBRARY_PATH", LIBRARY_VARIABLE].into_iter();
         let mut command = Command::new(&self.0);
         command
@@ -103,7 +104,7 @@ impl Program {
 }
 
 impl Modem {
-    /// Waits for the result. After a complete reception the modem runs on, and waits for
+    /// Waits for the result. After a complete reception the modem keeps running until it gets
     /// [`Stored`](crate::fax::link::Message::Stored).
     pub fn report(&mut self) -> Result<Report, FaxError> {
         let mut line = String::new();
@@ -116,10 +117,10 @@ impl Modem {
         })
     }
 
-    /// The pages that were reported as received.
+    /// The received pages as a PDF.
     ///
     /// # Errors
-    /// There are none.
+    /// No page was received.
     pub fn pdf(&self) -> Result<Vec<u8>, FaxError> {
         Ok(fs::read(self.directory.path().join(PDF))?)
     }

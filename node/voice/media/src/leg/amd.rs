@@ -49,7 +49,7 @@ impl Leg {
         }));
     }
 
-    /// Analyses a packet, or without one, the time in which none has come.
+    /// Analyses a packet or, without one, the elapsed time as silence.
     pub(super) fn run_amd(&mut self, audio: Option<(Codec, &[u8])>, now: Instant, sink: &mut LegEventSink) {
         let Some(amd) = &mut self.amd else {
             return;

@@ -1,5 +1,5 @@
-//! A leg whose far end is a browser: checks of the way and the handshake are taken out before anything else.
-//! Its encrypted sound is then as that of any other phone.
+//! WebRTC legs: ICE checks and the DTLS handshake are demultiplexed first. The remaining SRTP is handled like any other
+//! leg's.
 
 use std::net::SocketAddr;
 use std::time::Instant;
@@ -15,6 +15,7 @@ impl Leg {
         self.pin.enable_ice();
         let link = self.link.as_mut();
         if !link.is_some_and(|link| link.renegotiate(agreed)) {
+            // A new certificate needs a new DTLS handshake, so the old SRTP keys no longer apply.
             self.link = Some(Box::new(WebRtcTransport::new(agreed)));
             self.srtp = None;
         }
@@ -25,13 +26,12 @@ impl Leg {
         }
     }
 
-    /// True if the far end is a browser. It sends everything to the port of the sound.
+    /// True if the far end is a browser, which multiplexes everything on the RTP port.
     pub(crate) fn is_webrtc(&self) -> bool {
         self.link.is_some()
     }
 
-    /// Takes a datagram of a browser. True if it is encrypted sound or a report, which is yet to be opened. All
-    /// datagrams of other far ends are.
+    /// Demultiplexes a datagram. True for SRTP or SRTCP that still needs decrypting, and always for a non-WebRTC leg.
     pub(super) fn demux_webrtc(
         &mut self,
         bytes: &[u8],
@@ -59,12 +59,12 @@ impl Leg {
         false
     }
 
-    /// False while a browser can be sent nothing: the keys are missing, or it is gone.
+    /// False while a browser has no keys yet or its consent has expired.
     pub(super) fn can_send(&self, now: Instant) -> bool {
         self.link.as_ref().is_none_or(|link| link.is_open(now))
     }
 
-    /// Repeats what was lost of the handshake with a browser.
+    /// Drives DTLS retransmissions.
     pub(super) fn tick_dtls(&mut self, now: Instant) {
         if let Some(link) = &mut self.link {
             link.tick(now, &self.sockets.rtp);

@@ -1,18 +1,18 @@
-//! Limits what a host gets that was only named. It may know nothing of the call: somebody aims sound at it.
+//! Caps RTP to an unverified SDP address, so that we cannot be used to flood a third party.
 //!
-//! It gets sound for some seconds, and then a packet now and then, until it has sent something itself. That is counted
-//! in packets over the life of the leg, so that naming one host after the other brings no more. A server that waits
-//! for our first packet to learn where we are still gets one.
+//! The host gets a few seconds of audio, then an occasional packet until it sends something itself. The budget covers
+//! the leg's whole lifetime, so renegotiating to other hosts does not renew it. A latching server that waits for our
+//! first packet still gets one.
 
 use std::time::Instant;
 
 use crate::limits;
 
-/// The packets that hosts may still get which have sent none.
+/// A token bucket for packets to unverified hosts.
 #[derive(Debug)]
 pub(super) struct SendCredit {
     left: u32,
-    /// When it rises by one.
+    /// When the next token is added.
     rises_at: Option<Instant>,
 }
 
@@ -50,7 +50,7 @@ mod tests {
     fn a_minute_of_sound_for_a_silent_host_is_some_hundred_packets() {
         let (mut credit, start) = (SendCredit::default(), Instant::now());
         let mut sent = 0;
-        // A packet each 20 ms, and a slow round each 60 ms.
+        // A packet every 20 ms, and a refill every 60 ms.
         for n in 0..3_000_u32 {
             if n % 3 == 0 {
                 credit.refill(start + Duration::from_millis(20) * n);

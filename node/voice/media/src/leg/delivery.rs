@@ -1,6 +1,6 @@
 //! Delivers a leg's packets to its consumers: recordings, mixes, a voice bot and the bridged leg.
 //!
-//! Each has its own deadline, so each reorders for itself. A relay without transcoding never holds a packet.
+//! Each has its own deadline, so each has its own reorder buffer. A relay without transcoding never holds a packet.
 
 use std::time::{Duration, Instant};
 
@@ -14,10 +14,11 @@ use crate::track::Track;
 use crate::worker::LegEventSink;
 
 impl Leg {
-    /// Makes this leg a source of mixes. If it is one already, its present buffer stays.
+    /// Makes this leg a mix source, keeping an existing buffer for the same ring.
     pub(crate) fn attach_jitter_buffer(&mut self, mut jitter: Box<JitterBuffer>, now: Instant) {
         let present = self.jitter.as_ref();
         if !present.is_some_and(|present| present.writer.shares_ring_with(&jitter.writer)) {
+            // Audio that is still in flight may have been spoken while masked.
             jitter.since = Some(now);
             self.jitter = Some(jitter);
         }
@@ -31,13 +32,14 @@ impl Leg {
         }
     }
 
-    /// Passes the packet just received to recordings, mixes and the bot, none of which gets DTMF. `age` is how long it
-    /// has waited for this worker, which is no delay of the network.
+    /// Passes the packet just received to recordings, mixes and the bot, none of which gets DTMF. `age` is its time in
+    /// the socket queue, which is not network delay.
     pub(crate) fn feed_listeners(&mut self, received: &ReceivedPacket<'_>, age: Duration, now: Instant) {
         if self.tracks.is_empty() && self.jitter.is_none() && self.stream.is_none() {
             return;
         }
         let arrival = self.arrival(age, now);
+        // Audio that is too old for mixes and the bot is still recorded, since a recording has no playout deadline.
         let is_live = !received.is_stale(age);
         let mut mixer = self.jitter.as_deref_mut().filter(|_| is_live);
         if let Some(mixer) = &mut mixer {
@@ -69,6 +71,8 @@ impl Leg {
             _ => self.media.map(|media| media.codec),
         };
         let transcodes = codec.zip(to.media).is_some_and(|(codec, media)| !codec.is_relay_compatible(media.codec));
+        // Only a transcoder needs packets in order, because decoders carry state. Packets that are already held must
+        // not be overtaken.
         let verdict = if transcodes || self.reorder.len() > 0 {
             self.reorder.push(received, self.arrival(Duration::ZERO, now))
         } else {
@@ -77,6 +81,8 @@ impl Leg {
         let is_event = matches!(received, ReceivedPacket::Event(..));
         match verdict {
             Verdict::Held => self.release_to(to, now, rules, batch, sink),
+            // A late or repeated telephone event is still relayed: it needs no decoder, and may carry the end of a
+            // digit.
             Verdict::Late | Verdict::Duplicate if !is_event => self.stale_dropped += 1,
             Verdict::InOrder | Verdict::Late | Verdict::Duplicate => {
                 to.send((self, self.continuity.stream_id()), received, now, rules, batch, sink);
@@ -94,7 +100,7 @@ impl Leg {
         sink: &mut LegEventSink,
     ) {
         while let Some(held) = self.reorder.pop_due(now) {
-            // Held and restored packets come on top of a batch that may be full.
+            // Flush first: the batch may have no room for held and FEC-recovered packets.
             to.flush(batch, sink);
             for received in held.packets() {
                 to.send((self, held.arrival.stream), &received, now, rules, batch, sink);

@@ -15,7 +15,7 @@ use crate::rtp::Packet;
 use crate::types::{Codec, Digit, LegKey};
 use crate::worker::LegEventSink;
 
-/// A tone this close to a telephone event of the same digit is its residue or echo. Signalling pairs the copies that
+/// A tone this close to a telephone event of the same digit is its residue or echo. Signalling deduplicates copies that
 /// are further apart, or whose tone comes first.
 const RESIDUE: Duration = Duration::from_millis(250);
 
@@ -44,14 +44,14 @@ impl Leg {
         }
         let detector = self.fallback.detector.get_or_insert_with(|| Box::new(InbandDtmfDetector::new()));
         detector.feed(codec, packet, now, |press| report(self.key, press, last_event, now, sink));
-        // Muting mere candidates would cut holes into voicemail.
+        // Muting unconfirmed candidates would leave gaps in voicemail.
         match detector.active_digit() {
             Some(_) => InbandDtmf::Held,
             None => InbandDtmf::Absent,
         }
     }
 
-    /// Reports a tone after which no more audio came.
+    /// Reports a digit after the audio has stopped.
     pub(super) fn expire_fallback_dtmf(&mut self, now: Instant, sink: &mut LegEventSink) {
         if let Some(press) = self.fallback.detector.as_mut().and_then(|detector| detector.expire(now)) {
             report(self.key, press, self.fallback.last_event, now, sink);

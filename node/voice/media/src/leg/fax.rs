@@ -1,5 +1,4 @@
-//! Fax over UDPTL (ITU-T T.38): datagrams pass as they are. They are no RTP, and nothing is read in them
-//! but their source.
+//! Fax over UDPTL (ITU-T T.38). Datagrams are relayed unchanged; only their source is checked.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -10,21 +9,21 @@ use crate::received::ReceivedPacket;
 use crate::socket::SendBatch;
 use crate::worker::LegEventSink;
 
-/// For so long after the change from sound, packets of RTP may still be under way. A fax machine would
-/// take one for a datagram with a high number, and drop what follows as old.
+/// RTP may still be in flight this long after the switch to fax. A fax machine would read it as UDPTL with a high
+/// sequence number, and drop what follows as old.
 const SOUND_LATE_MAX: Duration = Duration::from_secs(2);
 
-/// A machine behind a NAT is known by its first datagram. It may wait for an answer before it sends more.
+/// Latch on the first datagram: a fax machine behind NAT may wait for a reply before sending more.
 const LATCH_DATAGRAMS: u32 = 1;
 
-/// True if this can be RTP (RFC 3550 §5.1). UDPTL begins with a number that rises from 0, and does not
-/// look so within the first minutes.
+/// True if this looks like RTP (RFC 3550 §5.1). UDPTL starts with a sequence number counting from 0, so it does not
+/// match in the first minutes.
 fn is_rtp(bytes: &[u8]) -> bool {
     bytes.first().is_some_and(|first| first >> 6 == 2)
 }
 
 impl Leg {
-    /// Judges a datagram of a far end that has fax. Returns it if it is to be relayed.
+    /// Validates a fax datagram. Returns it if it should be relayed.
     pub(super) fn receive_fax<'a>(
         &mut self,
         bytes: &'a [u8],
@@ -32,7 +31,7 @@ impl Leg {
         now: Instant,
         sink: &mut LegEventSink,
     ) -> Option<ReceivedPacket<'a>> {
-        // One that is longer than the buffer arrives without any bytes.
+        // An oversized datagram arrives empty.
         if bytes.is_empty() {
             self.figures.malformed_dropped += 1;
             sink.tally.malformed_dropped += 1;

@@ -1,8 +1,7 @@
-//! The packets of a leg that the [kernel](crate::ebpf) relays.
+//! Offloads a leg's relaying to the [kernel](crate::ebpf).
 //!
-//! A lane is open only while the worker would send each packet as it is, with another header. Afterwards the worker
-//! takes note of these packets just as of those that it relays itself. So the figures, the reports and the stream that
-//! the other phone receives are the same either way.
+//! An entry is open only while the worker would merely rewrite each packet's header. The worker later accounts for
+//! offloaded packets exactly as for its own, so statistics, RTCP reports and the peer's stream are the same either way.
 
 use std::net::SocketAddr;
 use std::time::Instant;
@@ -17,20 +16,20 @@ use crate::rtp::{Header, Packet};
 use crate::types::Codec;
 use crate::worker::LegEventSink;
 
-/// Stands for the sound of a packet that the worker has not seen. Longer packets (60 ms) get no lane.
+/// Stands in for an offloaded payload. Packets longer than this (60 ms) are not offloaded.
 const UNSEEN: [u8; 480] = [0; 480];
 
-/// The lane of a leg, and the packets that it waits for.
+/// A leg's relay entry and its position in the stream.
 #[derive(Debug)]
 pub(super) struct KernelOffload {
     lane: RelayEntry,
-    /// The packet before the next one that the kernel sends. `None` while the lane is closed.
+    /// The last packet accounted for; `None` while the entry is closed.
     last: Option<OffloadPacket>,
-    /// The worker knows all packets that came before this time.
+    /// All packets that arrived before this time are accounted for.
     noted_at: Instant,
 }
 
-/// A packet of sound in a codec that has a byte for each sample.
+/// An audio packet in a codec with one byte per sample.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OffloadPacket {
     codec: Codec,
@@ -81,7 +80,7 @@ impl Leg {
         self.in_kernel.as_ref().is_some_and(|own| own.last.is_some())
     }
 
-    /// Lets the kernel relay the packets that follow `last`, if it can. That one has just been sent to the phone of `to`.
+    /// Tries to offload the packets that follow `last`, which has just been relayed to `to`.
     pub(crate) fn start_offload(
         &mut self,
         to: &mut Self,
@@ -110,6 +109,7 @@ impl Leg {
         let (Some(own), Some(other)) = (&mut self.in_kernel, &to.in_kernel) else {
             return;
         };
+        // The kernel sends to the entry's address, which must be where the worker would send.
         let is_target = to.target(now) == Some(other.lane.endpoints().phone.into());
         if is_target && own.lane.open(&packets, &other.lane) {
             (own.last, own.noted_at) = (Some(last), now);
@@ -117,11 +117,13 @@ impl Leg {
         }
     }
 
-    /// From now on the worker relays this leg's packets. It knows all that the kernel has sent to the phone of `to`.
+    /// Returns relaying to the worker, after accounting for everything that the kernel has sent to `to`.
     pub(crate) fn stop_offload(&mut self, to: &mut Self, now: Instant, sink: &mut LegEventSink) {
         let Some(own) = self.in_kernel.as_ref().filter(|own| own.last.is_some()) else {
             return;
         };
+        // Close first, so that the kernel cannot send a packet that the sync misses. The worker would reuse its
+        // sequence number.
         own.lane.close();
         self.sync_offload(to, now, sink);
         if let Some(own) = &mut self.in_kernel {
@@ -130,7 +132,7 @@ impl Leg {
         sink.tally.legs_in_kernel -= 1;
     }
 
-    /// Takes note of the packets that the kernel has sent to the phone of `to`, and lets it send as many more.
+    /// Accounts for the packets that the kernel has sent to `to`, which lets it send as many more.
     pub(crate) fn sync_offload(&mut self, to: &mut Self, now: Instant, sink: &mut LegEventSink) {
         while let Some((sound, came)) = self.take_from_lane(now) {
             let packet = sound.packet();
@@ -144,7 +146,7 @@ impl Leg {
         }
     }
 
-    /// The slow round of an open lane. The lane is closed if the phone has paused, or if it leads the wrong way.
+    /// Housekeeping for an open entry. Closes it if the far end has paused or the route has changed.
     pub(crate) fn check_offload(&mut self, to: &mut Self, now: Instant, rules: &LegSettings, sink: &mut LegEventSink) {
         self.sync_offload(to, now, sink);
         let is_recent = |at: Instant| now.saturating_duration_since(at) < limits::YIELD_AFTER;
@@ -162,15 +164,17 @@ impl Leg {
         }
     }
 
-    /// The source of the phone's packets, once that is known. A lane to this leg is closed when it changes.
+    /// The latched source, if any. An entry that forwards to this leg is closed when it changes.
     pub(crate) fn latched_source(&self) -> Option<SocketAddr> {
         self.pin.latched_source()
     }
 
-    /// Describes a packet of sound that this leg has just received, for the stream of another leg.
+    /// Describes an audio packet just received, for another leg's outgoing stream.
     pub(super) fn relayed_packet(&self, packet: &Packet<'_>, samples: u32) -> RelayedPacket {
         RelayedPacket {
             from: self.key,
+            // Stale and held packets are excluded, or the peer's stream would treat them as withheld and close their
+            // sequence gap.
             count: self.figures.packets_received - self.stale_dropped - self.reorder.len() as u64,
             stream: self.continuity.stream_id(),
             sequence: packet.sequence,
@@ -180,13 +184,13 @@ impl Leg {
         }
     }
 
-    /// False if the route to the phone of `to` has changed since the lane was opened.
+    /// False if the route to `to` has changed since the entry was opened.
     fn lane_leads_to(&self, to: &Self) -> bool {
         let both = self.in_kernel.as_ref().zip(to.in_kernel.as_ref());
         both.is_some_and(|(own, other)| own.lane.routes_to(&other.lane))
     }
 
-    /// True if nobody else needs this leg's sound, and the phone of `to` is to hear it as it comes.
+    /// True if nothing else consumes this leg's audio and `to` receives it unmodified.
     fn may_leave_to_kernel(&self, to: &Self, now: Instant, rules: &LegSettings) -> bool {
         let is_clear = |leg: &Self| leg.srtp.is_none() && leg.link.is_none();
         let is_needed =
@@ -203,7 +207,7 @@ impl Leg {
             && !to.has_moved(now, rules)
     }
 
-    /// Sees to it that this leg has a lane for the present address of its phone, if one can be had.
+    /// Allocates an entry for the far end's current address, if it has none and one is free.
     fn keep_lane(&mut self, now: Instant, rules: &LegSettings) {
         let (Some(kernel), Some(SocketAddr::V4(phone)), SocketAddr::V4(local)) =
             (&rules.kernel, self.latched_source(), self.lease.address())
@@ -216,7 +220,7 @@ impl Leg {
         }
     }
 
-    /// The next packet that the kernel has sent, and when it came.
+    /// The next packet that the kernel has forwarded, and its arrival time.
     fn take_from_lane(&mut self, now: Instant) -> Option<(OffloadPacket, Instant)> {
         let own = self.in_kernel.as_mut()?;
         let sound = own.last?.next();

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use super::{Leg, LegSettings};
 use crate::limits;
 
-/// Exists from an offer/answer that expects new RTP until that arrives.
+/// Keepalive state, from an offer/answer that expects new RTP until the first packet arrives.
 #[derive(Debug, Default)]
 pub(super) struct Keepalive {
     /// The next burst, and the interval before it.
@@ -37,6 +37,7 @@ impl Leg {
             && !rules.in_doubt.load(Ordering::Relaxed);
         let packets_sent = self.figures.packets_sent;
         let keepalive = self.keepalive.get_or_insert_default();
+        // Any other RTP that was sent serves as a keepalive, so the backoff starts again.
         if !is_needed || packets_sent > keepalive.packets_sent {
             *keepalive = Keepalive { packets_sent, ..Keepalive::default() };
             return false;
@@ -65,6 +66,7 @@ impl Leg {
             return false;
         }
         keepalive.frames -= 1;
+        // Count this frame in advance, so that it is not mistaken for other audio.
         keepalive.packets_sent = self.figures.packets_sent + 1;
         true
     }

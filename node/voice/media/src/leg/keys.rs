@@ -1,4 +1,4 @@
-//! Keys of a leg: those that its far end presses, and those that it is sent.
+//! Inbound and outbound DTMF of a leg.
 
 use std::net::SocketAddr;
 use std::time::Instant;
@@ -13,31 +13,30 @@ use crate::types::{Codec, Digit, LegKey, LegMedia};
 use crate::worker::LegEventSink;
 use crate::{clock, inband_dtmf, limits, outgoing};
 
-/// The key with which every code of the exchange begins.
+/// Every feature code starts with this digit.
 const STAR: char = '*';
 
-/// Tells keys that may belong to a code of the exchange: a press of `*` after a pause, and all keys that follow
-/// without one.
+/// Detects digits that may form a feature code: a `*` after a pause, and all digits that follow it without one.
 #[derive(Debug, Default)]
 pub(super) struct FeatureCodeGuard {
-    /// The far end may dial codes.
+    /// The far end may dial feature codes.
     is_on: bool,
-    /// The keys that are pressed one after the other now are held back.
+    /// The current digit sequence is being withheld.
     holds: bool,
-    /// When a key sounded last.
+    /// When a digit was last active.
     last: Option<Instant>,
     /// The latest press ended before this bridge began, so its repeated end packets are not relayed.
     is_over: bool,
 }
 
 impl FeatureCodeGuard {
-    /// True if a key that sounds now is held back.
+    /// True if this digit would be withheld now.
     fn would_hold(&self, digit: Digit, now: Instant) -> bool {
         let is_near = |last: Instant| now.saturating_duration_since(last) < limits::KEYS_APART;
         if self.last.is_some_and(is_near) { self.holds } else { self.is_on && digit.as_char() == STAR }
     }
 
-    /// Notes that a key sounds now. True if it is held back.
+    /// Records an active digit. True if it is withheld.
     fn note(&mut self, digit: Digit, now: Instant) -> bool {
         self.holds = self.would_hold(digit, now);
         self.last = Some(now);
@@ -45,8 +44,8 @@ impl FeatureCodeGuard {
     }
 }
 
-/// The timestamp under which a press is relayed. The other party gets one for each press, rising, whatever the
-/// sender does.
+/// The timestamp with which a digit is relayed. The peer gets one increasing timestamp per digit, whatever the sender
+/// does.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct EventStart {
     stream: u32,
@@ -55,7 +54,7 @@ pub(super) struct EventStart {
 }
 
 impl EventStart {
-    /// Moves a start that does not advance behind the previous one.
+    /// Moves the timestamp past the previous digit's if it has not advanced.
     fn after(mut self, previous: Option<Self>) -> Self {
         if let Some(previous) = previous
             && (previous.stream == self.stream || previous.timestamp == self.timestamp)
@@ -68,24 +67,24 @@ impl EventStart {
     }
 }
 
-/// The key that sounds in a packet of audio.
+/// Whether an audio packet contains an in-band digit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum InbandDtmf {
     Absent,
-    /// It is one for the other party.
+    /// A digit for the peer.
     Passes,
-    /// It may belong to a code of the exchange.
+    /// A digit that may be part of a feature code.
     Held,
 }
 
-/// Reports a press that has ended.
+/// The event for a completed digit.
 fn ended(leg: LegKey, (digit, duration_ms): ReceivedDigit, is_held: bool) -> Event {
     if is_held { Event::HeldDigit { leg, digit, duration_ms } } else { Event::Digit { leg, digit, duration_ms } }
 }
 
 impl Leg {
-    /// Says whether the far end may dial codes of the exchange during the talk that begins now. Keys before it
-    /// are forgotten: they were for somebody else.
+    /// Sets whether the far end may dial feature codes in the conversation that starts now. Earlier digits were for
+    /// another party and are forgotten.
     pub(crate) fn intercept_feature_codes(&mut self, is_on: bool) {
         self.codes =
             FeatureCodeGuard { is_on, is_over: !self.digits_received.is_digit_active(), ..FeatureCodeGuard::default() };
@@ -98,8 +97,8 @@ impl Leg {
         }
     }
 
-    /// Takes in a telephone event, whose timestamp on the wire was `timestamp`, and repairs it for relaying. True if
-    /// it must not be relayed: it is stray, may belong to a feature code, or predates this bridge.
+    /// Processes a telephone event with wire timestamp `timestamp`, and normalises it for relaying. True if it must not
+    /// be relayed: it is stray, may belong to a feature code, or predates this bridge.
     pub(super) fn receive_dtmf_event(
         &mut self,
         packet: &mut Packet<'_>,
@@ -118,6 +117,7 @@ impl Leg {
                 self.codes.is_over = false;
             }
         }
+        // All packets of a digit must carry the same timestamp, or the peer would detect several digits.
         packet.timestamp = self.event_start.map_or(packet.timestamp, |start| start.timestamp);
         packet.marker = position == EventPosition::Start;
         let event = packet.payload.first();
@@ -132,7 +132,7 @@ impl Leg {
         is_held
     }
 
-    /// Reports a press whose end was lost.
+    /// Reports a digit whose end was lost.
     pub(super) fn expire_dtmf(&mut self, now: Instant, sink: &mut LegEventSink) {
         self.expire_fallback_dtmf(now, sink);
         let press = self.digits_received.expire(now);
@@ -158,6 +158,8 @@ impl Leg {
         });
         let is_held = match (ear.active_digit(), ear.candidate_digit()) {
             (Some(digit), _) => self.codes.note(digit, now),
+            // A candidate is muted so that the start of a withheld tone does not leak to the peer. It may still be
+            // speech, so it is not recorded as a digit.
             (None, Some(digit)) => self.codes.would_hold(digit, now),
             (None, None) => return InbandDtmf::Absent,
         };
@@ -178,6 +180,7 @@ impl Leg {
         let (mut payload, span, first) = match frame {
             DtmfFrame::Event { payload, span, first } => (payload, span, first),
             DtmfFrame::Pause => {
+                // Nothing is sent between digits, but the RTP timestamp must still advance.
                 self.outgoing.skip(samples);
                 return;
             }
@@ -189,7 +192,7 @@ impl Leg {
             true => self.outgoing.next_frame(samples, due),
             false => self.outgoing.continue_event(span, due),
         };
-        // The marker stands on the first packet of each event (RFC 4733 §2.5.1.2).
+        // The marker is set on the first packet of each event (RFC 4733 §2.5.1.2).
         place.first = first;
         clock::convert_event(&mut payload, SAMPLE_RATE, media.dtmf_clock_rate);
         let header = self.header(place, payload_type, false);
@@ -233,7 +236,7 @@ mod tests {
 
     use super::*;
 
-    /// Which of these keys are held back, each pressed so many ms after the one before.
+    /// The digits that are withheld, given each digit's delay in ms after the previous one.
     fn held(is_on: bool, keys: &[(u64, char)]) -> String {
         let (mut now, mut guard) = (Instant::now(), FeatureCodeGuard::default());
         guard.is_on = is_on;
@@ -241,7 +244,7 @@ mod tests {
             now += Duration::from_millis(*after_ms);
             let digit = Digit::from_char(*key).expect("a key");
             let is_held = guard.note(digit, now);
-            // A press has many packets.
+            // One digit spans many packets.
             assert_eq!(guard.note(digit, now), is_held);
             is_held
         });

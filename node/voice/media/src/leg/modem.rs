@@ -1,4 +1,4 @@
-//! A leg that ends at the fax modem. Its media bypasses the jitter buffer and loss concealment, which a demodulator
+//! A leg terminated by the fax modem. Its media bypasses the jitter buffer and loss concealment, which a demodulator
 //! cannot tolerate. The link never blocks: a stalled modem loses packets.
 
 use std::time::Instant;

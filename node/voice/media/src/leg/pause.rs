@@ -1,9 +1,8 @@
-//! Pauses of a far end that sends nothing while nobody speaks there. Some phones describe at the beginning how
-//! the background sounds (RFC 3389), others just stop. Comfort noise fills these pauses: for the phone that is
-//! connected with the far end, for mixes and for recordings.
+//! Silence suppression (DTX) by a far end. Some phones first describe the background noise (RFC 3389); others just stop
+//! sending. Comfort noise fills these pauses for the bridged peer, mixes and recordings.
 //!
-//! A phone that has never stopped by itself gets no noise put in the place of its sound: then packets are late
-//! or lost, and the listener's phone knows best what to do about that.
+//! No noise is inserted for a far end that has never used DTX: its packets are late or lost, which the receiving phone
+//! conceals best.
 
 use std::time::{Duration, Instant};
 
@@ -17,30 +16,29 @@ use crate::rtp::Packet;
 use crate::types::{Codec, LegMedia};
 use crate::worker::LegEventSink;
 
-/// Payload types of comfort noise. Phones need not agree on it. The second one is that of a draft, which some
-/// gateways still use (RFC 3551 §6).
+/// Comfort noise payload types, accepted without negotiation. The second is from a draft that some gateways still
+/// follow (RFC 3551 §6).
 const COMFORT_NOISE: [u8; 2] = [13, 19];
 
-/// A far end that is known to make pauses makes one when nothing has come from it for so long.
+/// A far end known to use DTX counts as paused after this long without a packet.
 const STOPPED_AFTER: Duration = Duration::from_millis(80);
-/// In a pause the timestamps leap over this many samples at least (100 ms), and no packet is missing.
+/// A timestamp jump of at least this many samples (100 ms) without packet loss indicates DTX.
 const LEAP_MIN: i32 = 800;
-/// Packets that were sent before another one may come behind it, if they have one of so many numbers before it.
+/// A packet up to this many sequence numbers behind counts as reordered.
 const OVERTAKEN: i16 = 100;
 
-/// The content of a packet, as far as pauses are concerned.
+/// A packet's content, for DTX tracking.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum PacketContent {
-    /// So many samples of sound.
+    /// Audio with this many samples.
     Sound(usize),
     Key,
-    /// The background of the pause that begins.
+    /// A comfort noise packet, which starts a pause.
     Background,
 }
 
 impl PacketContent {
-    /// The content of a packet that has sound in this codec, or else a key if it is an event; `None` if nobody
-    /// has agreed on its payload type.
+    /// Classifies a packet; `None` if its payload type was not negotiated.
     pub(super) fn classify(packet: &Packet<'_>, codec: Option<Codec>, is_event: bool) -> Option<Self> {
         match codec {
             Some(codec) => Some(Self::Sound(coder::sample_count(codec, packet.payload))),
@@ -53,10 +51,10 @@ impl PacketContent {
     }
 }
 
-/// The source and the number of a packet.
+/// SSRC and sequence number.
 type Number = (u32, u16);
 
-/// True if a packet was sent a little before another one.
+/// True if the first packet was sent shortly before the second.
 fn is_before((source, number): Number, (other, later): Number) -> bool {
     let step = number.wrapping_sub(later) as i16;
     source == other && (-OVERTAKEN..0).contains(&step)
@@ -64,24 +62,24 @@ fn is_before((source, number): Number, (other, later): Number) -> bool {
 
 #[derive(Debug, Default)]
 pub(super) struct DtxTracker {
-    /// It has made some before.
+    /// The far end has suppressed silence before.
     are_known: bool,
-    /// The background that was described last, and the packet with it, until there is sound again.
+    /// The latest comfort noise packet and its parameters, until audio resumes.
     background: Option<(Number, NoiseParams)>,
-    /// The last packet with sound, and the timestamp behind it.
+    /// The latest audio packet and its end timestamp.
     sound: Option<(Number, u32)>,
-    /// When a packet came last that was no background.
+    /// Arrival of the latest packet other than comfort noise.
     heard_at: Option<Instant>,
 }
 
 impl DtxTracker {
-    /// Takes note of a packet. False for one that is of no use: it is empty, or the pause to which it belongs is
-    /// over, or has begun by now.
+    /// Records a packet. False if it should be dropped: it is empty during a pause, or was reordered across the start
+    /// or end of one.
     pub(super) fn observe(&mut self, packet: &Packet<'_>, content: PacketContent, now: Instant) -> bool {
         let number = (packet.ssrc, packet.sequence);
         match content {
             PacketContent::Key => {
-                // Its timestamp is that of its beginning, so it says nothing about the sound behind it.
+                // An event carries its start timestamp, so it does not predict the next audio timestamp.
                 self.sound = None;
                 self.heard_at = Some(now);
             }
@@ -93,8 +91,9 @@ impl DtxTracker {
                 self.background = Some((number, NoiseParams::parse(packet.payload)));
                 self.heard_at = None;
             }
-            // It only keeps the way through a router open (RFC 6263 §4.1).
+            // An empty packet is only a NAT keep-alive (RFC 6263 §4.1).
             PacketContent::Sound(0) => {
+                // It uses a sequence number, so without this the next audio packet would look like loss instead of DTX.
                 if let Some((last, _)) = &mut self.sound {
                     *last = number;
                 }
@@ -114,8 +113,7 @@ impl DtxTracker {
         true
     }
 
-    /// Offer and answer were made anew. A phone that was on hold until now has sent nothing for that reason, and
-    /// makes no pauses by itself.
+    /// Called on renegotiation, so that the gap of a hold is not mistaken for DTX.
     pub(super) fn on_renegotiation(&mut self) {
         self.sound = None;
     }
@@ -125,7 +123,7 @@ impl DtxTracker {
         (self.sound, self.background) = (None, None);
     }
 
-    /// True if nothing was sent for a while before this packet.
+    /// True if the timestamp jumps at this packet without any loss.
     fn leaps_to(&self, packet: &Packet<'_>) -> bool {
         self.sound.is_some_and(|((source, number), end)| {
             let follows = (source, number.wrapping_add(1)) == (packet.ssrc, packet.sequence);
@@ -133,7 +131,7 @@ impl DtxTracker {
         })
     }
 
-    /// The background, while nobody speaks.
+    /// The noise parameters, while the far end is paused.
     fn present(&self, now: Instant) -> Option<NoiseParams> {
         let is_quiet = |at| now.saturating_duration_since(at) >= STOPPED_AFTER;
         match (self.background, self.heard_at) {
@@ -145,7 +143,7 @@ impl DtxTracker {
 }
 
 impl Leg {
-    /// The background at the far end, while nobody speaks there. Mixes and recordings get its noise from here.
+    /// The noise parameters while the far end is paused. Also feeds comfort noise to mixes and recordings.
     pub(crate) fn poll_dtx(&mut self, now: Instant) -> Option<NoiseParams> {
         self.media.filter(|media| media.receive && !media.fax)?;
         let background = self.pauses.present(now)?;
@@ -158,11 +156,11 @@ impl Leg {
         Some(background)
     }
 
-    /// The far end that the phone of this leg hears makes a pause with this background, or none.
+    /// Starts or stops comfort noise on this leg in place of the audio of `from`.
     pub(crate) fn set_comfort_noise(&mut self, from: &Self, background: Option<NoiseParams>) {
         let speaks_opus = |media: &LegMedia| media.codec == Codec::Opus;
         let have_opus = [&self.media, &from.media].map(|media| media.as_ref().is_some_and(speaks_opus));
-        // Between two of them the sound is not touched, and phones with Opus make the noise themselves.
+        // Opus to Opus is relayed unchanged, and Opus endpoints generate their own comfort noise.
         self.hear_background(background.filter(|_| have_opus != [true, true]));
     }
 
@@ -177,7 +175,7 @@ impl Leg {
         }
     }
 
-    /// Takes note of a packet that is relayed to this leg's phone. True if noise takes its place.
+    /// Updates comfort noise for a packet relayed to this leg. True if noise replaces the packet.
     pub(super) fn replace_with_noise(&mut self, received: &ReceivedPacket<'_>) -> bool {
         if let ReceivedPacket::Pause(packet) = received {
             self.hear_background(Some(NoiseParams::parse(packet.payload)));
@@ -187,8 +185,8 @@ impl Leg {
         false
     }
 
-    /// Reports once that nothing comes from the phone. One that has stopped without a word may be dead, also if it
-    /// has made pauses before.
+    /// Emits `AudioMissing` once. A far end that stops without sending comfort noise may be dead, even if it has used
+    /// DTX before.
     pub(super) fn check_rtp_timeout(&mut self, now: Instant, sink: &mut LegEventSink) {
         let is_expected = !self.missing && self.fax_since.is_none();
         let Some(at) = self.received_at.filter(|_| is_expected) else {
@@ -214,7 +212,7 @@ impl Leg {
 mod tests {
     use super::*;
 
-    /// A far end whose packets come as they are sent.
+    /// A far end with no network delay.
     struct FarEnd {
         pauses: DtxTracker,
         start: Instant,
@@ -229,7 +227,7 @@ mod tests {
             self.start + Duration::from_millis(ms.into())
         }
 
-        /// A packet with this number comes. Returns whether it is of use.
+        /// Delivers a packet and returns whether it is accepted.
         fn sends(&mut self, ms: u32, sequence: u16, content: PacketContent) -> bool {
             let packet =
                 Packet { marker: false, payload_type: 0, sequence, timestamp: ms * 8, ssrc: 1, payload: &[50] };
@@ -252,7 +250,7 @@ mod tests {
         assert!(far.is_silent(60_000));
         let named = NoiseParams::parse(&[50]);
         assert_eq!(far.pauses.present(far.at(60_000)), Some(named));
-        // A key is no speech, and no noise is to disturb it.
+        // DTMF does not end the pause, but suspends the noise.
         assert!(far.sends(70_000, 3, PacketContent::Key) && !far.is_silent(70_020));
         assert!(far.is_silent(70_100));
         assert!(far.sends(71_000, 4, SOUND) && !far.is_silent(71_000));
@@ -291,7 +289,7 @@ mod tests {
         far.pauses.on_renegotiation();
         far.sends(1_000, 2, SOUND);
         assert!(!far.is_silent(2_000), "it was on hold");
-        // Behind a loss and behind a key the timestamps leap as well.
+        // Timestamps also jump after packet loss and after DTMF.
         for (number, content) in [(3, SOUND), (2, PacketContent::Key)] {
             let mut far = FarEnd::new();
             far.sends(0, 1, content);

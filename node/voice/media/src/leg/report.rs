@@ -1,4 +1,4 @@
-//! RTCP reports of a leg: those of its phone, and ours.
+//! Inbound and outbound RTCP reports of a leg.
 
 use std::net::SocketAddr;
 use std::time::Instant;
@@ -9,7 +9,7 @@ use crate::rtcp::{NtpClock, OutgoingReport, SenderInfo};
 use crate::worker::LegEventSink;
 
 impl Leg {
-    /// Reads an RTCP report of the phone. It must come from the host that the audio comes from.
+    /// Processes an inbound RTCP packet, which must come from the media host.
     pub(crate) fn receive_rtcp(
         &mut self,
         bytes: &[u8],
@@ -21,6 +21,7 @@ impl Leg {
         let Some(target) = self.pin.target() else {
             return;
         };
+        // Compare hosts only: RTCP has its own port, which a NAT maps independently.
         if target.ip() != source.ip() {
             self.figures.foreign_dropped += 1;
             sink.tally.foreign_dropped += 1;
@@ -36,7 +37,7 @@ impl Leg {
             self.figures.sent_when_reported = self.figures.packets_sent;
         }
         self.pin.on_rtcp(source.ip());
-        // If the report came to the RTP port, we answer at the ordinary RTCP port.
+        // A report on the RTP port does not change where ours go.
         if source != target {
             self.rtcp_source = Some(source);
         }
@@ -47,9 +48,12 @@ impl Leg {
         let Some(target) = self.target(now).filter(|_| self.fax_since.is_none()) else {
             return;
         };
+        // Reply to the source of the far end's reports, which works behind NAT. Until one arrives, use the RTP port
+        // plus one (RFC 3550 §11).
         let to =
             self.rtcp_source.or_else(|| target.port().checked_add(1).map(|port| SocketAddr::new(target.ip(), port)));
         let steps = self.steps();
+        // Jitter is measured at 8 kHz, but reported in the stream's timestamp units (RFC 3550 §6.4.1).
         let received = self
             .reception
             .report()
@@ -68,7 +72,7 @@ impl Leg {
         let ours = self.outgoing.ssrc();
         let written = self.remote_reports.write(&mut buffer, ours, OutgoingReport { sent, received, bye }, clock, now);
         let written = written.and_then(|length| self.protect_rtcp(&mut buffer, length));
-        // A browser takes reports at the port of its sound (RFC 5761).
+        // Browsers use rtcp-mux (RFC 5761).
         let (socket, to) = match self.is_webrtc() {
             true => (&self.sockets.rtp, target),
             false => (&self.sockets.rtcp, to),

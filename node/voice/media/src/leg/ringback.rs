@@ -1,4 +1,4 @@
-//! Local ringback for whoever is bridged to a far end that rings without early media (RFC 3960 §3.2).
+//! Local ringback for the peer of a far end that rings without early media (RFC 3960 §3.2).
 
 use std::time::Instant;
 
@@ -16,14 +16,14 @@ const AUDIBLE: u16 = 64;
 #[derive(Debug)]
 pub(super) struct RingbackState {
     mode: Ringback,
-    /// It has sent audible audio, so its silence is a pause in a tone or announcement.
+    /// The far end has sent audible audio, so its silence is a pause in a tone or announcement.
     was_audible: bool,
     /// When ringback begins unless early media arrives.
     deadline: Instant,
 }
 
 impl RingbackState {
-    /// Notes a packet. One without a codec is comfort noise or DTMF.
+    /// Records a packet. One without a codec is comfort noise or DTMF.
     pub(super) fn observe(&mut self, codec: Option<Codec>, payload: &[u8], now: Instant) {
         let is_audible = |codec: Codec| match Law::from_codec(codec) {
             Some(law) => payload.iter().any(|byte| g711::decode(law, *byte).unsigned_abs() >= AUDIBLE),
@@ -50,7 +50,7 @@ impl Leg {
         });
     }
 
-    /// Starts or stops the ringback that this leg hears in place of `from`.
+    /// Starts or stops the ringback that this leg receives in place of `from`.
     pub(crate) fn update_ringback(&mut self, from: &Self, now: Instant) {
         let due = from
             .ringing

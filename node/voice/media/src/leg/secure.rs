@@ -1,5 +1,4 @@
-//! Encrypted packets of a leg (SRTP). Behind this all is as with any other leg: relay, mixes, recordings and
-//! keys know plain sound only.
+//! SRTP for a leg. Relaying, mixing, recording and DTMF see only plain RTP.
 
 use std::net::SocketAddr;
 use std::time::Instant;
@@ -12,17 +11,19 @@ use crate::srtp::{SrtpSession, UnprotectError};
 use crate::worker::LegEventSink;
 
 impl Leg {
-    /// Encrypts from now on with these keys, or not at all. What has passed with the same ones is still known.
+    /// Sets or clears the SRTP session. Stream state is kept for unchanged keys.
     pub(crate) fn set_srtp(&mut self, protection: Option<Box<SrtpSession>>) {
         let before = self.srtp.take();
         let Some(mut protection) = protection else {
+            // The far end may continue its SRTP stream afterwards, which cannot be decrypted without the rollover
+            // counter.
             self.counted = before.map_or_else(Vec::new, |before| before.inbound.rollovers());
             return;
         };
         protection.inbound.restore_rollovers(std::mem::take(&mut self.counted));
         let goes_on = before.is_some_and(|before| protection.continue_from(*before));
         if !goes_on {
-            // Nobody knows what was sent with this key before, if it is not new.
+            // The key may have been used before with unknown packet indices, so start a new SSRC.
             self.replace_stream();
         }
         self.srtp = Some(protection);
@@ -34,8 +35,7 @@ impl Leg {
         }
     }
 
-    /// Opens a datagram in place. `None` if that is not possible, or if it was no sound; without encryption it is
-    /// passed on as it is.
+    /// Decrypts a datagram in place; `None` on failure, or for ICE and DTLS. Without SRTP it passes through unchanged.
     pub(crate) fn unprotect_rtp<'a>(
         &mut self,
         bytes: &'a mut [u8],
@@ -49,6 +49,7 @@ impl Leg {
         let Some(srtp) = &mut self.srtp else {
             return Some(bytes);
         };
+        // Check the source first, so that foreign packets cost no decryption and cannot advance the replay window.
         if !self.pin.is_allowed_source(source) {
             self.figures.foreign_dropped += 1;
             sink.tally.foreign_dropped += 1;
@@ -76,7 +77,7 @@ impl Leg {
         }
     }
 
-    /// Encrypts a packet that is about to be sent. `None` if it must not be.
+    /// Encrypts an outbound packet. `None` if it must not be sent.
     pub(super) fn protect_rtp(&mut self, buffer: &mut [u8], length: usize) -> Option<usize> {
         match &mut self.srtp {
             Some(srtp) => srtp.outbound.protect_rtp(buffer, length),
@@ -92,7 +93,7 @@ impl Leg {
         }
     }
 
-    /// Reports that the sequence numbers of the far end have begun anew.
+    /// Emits an event when the inbound sequence number has wrapped.
     pub(super) fn report_rollover(&mut self, sink: &mut LegEventSink) {
         let news = self.srtp.as_mut().and_then(|srtp| srtp.inbound.take_new_rollover());
         if let Some(rollover) = news {

@@ -1,7 +1,6 @@
-//! Encrypts and authenticates single packets: AES in counter mode with HMAC-SHA1 (RFC 3711 §4), or AES-GCM
-//! (RFC 7714).
+//! Encrypts and authenticates single packets: AES in counter mode with HMAC-SHA1 (RFC 3711 §4), or AES-GCM (RFC 7714).
 //!
-//! A packet is opened only if its tag is right, and left as it is otherwise.
+//! A packet is decrypted only if its tag verifies, and is left unchanged otherwise.
 
 use aes_gcm::aes::{Aes128Enc, Aes256Enc};
 use aes_gcm::{AeadInOut, Aes128Gcm, Aes256Gcm};
@@ -14,17 +13,15 @@ use strowger_types::srtp::{MasterKey, Suite};
 use super::REPORT_HEADER;
 
 const GCM_TAG: usize = 16;
-/// Bytes that follow an RTCP packet: whether it is encrypted, and its number.
+/// The SRTCP trailer: the E flag and the index.
 const WORD: usize = 4;
-/// The first bit of these: it is encrypted.
+/// The E flag: the packet is encrypted.
 const ENCRYPTED: u32 = 1 << 31;
 
-/// The packets that a cipher is for. Each kind has keys of its own, made from the master key.
+/// RTP and RTCP use separate session keys, derived from the master key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum CipherPurpose {
-    /// RTP.
     Packets,
-    /// RTCP.
     Reports,
 }
 
@@ -38,7 +35,7 @@ impl CipherPurpose {
     }
 }
 
-/// The keys for one kind of packets in one direction.
+/// Session keys for RTP or RTCP in one direction.
 pub(super) enum Cipher {
     Counter(Box<AesCmHmac>),
     Gcm(Gcm, [u8; 12]),
@@ -47,12 +44,12 @@ pub(super) enum Cipher {
 /// The keystream for one packet.
 type Keystream<'a> = CtrCore<&'a Aes128Enc, flavors::Ctr128BE>;
 
-/// AES in counter mode, with tags of HMAC-SHA1.
+/// AES in counter mode with HMAC-SHA1 authentication.
 pub(super) struct AesCmHmac {
     aes: Aes128Enc,
     salt: [u8; 14],
     mac: Hmac<Sha1>,
-    /// Bytes of a tag.
+    /// Tag length in bytes.
     tag: usize,
 }
 
@@ -61,7 +58,7 @@ pub(super) enum Gcm {
     Long(Box<Aes256Gcm>),
 }
 
-/// A key for one purpose (RFC 3711 §4.3.3, RFC 6188 §3). A short salt is filled up with zeros.
+/// Derives a session key (RFC 3711 §4.3.3, RFC 6188 §3). A short salt is zero-padded.
 fn derive<const N: usize>(master: &MasterKey, label: u8) -> [u8; N] {
     let mut start = [0; 16];
     for (byte, salt) in start.iter_mut().zip(master.salt()) {
@@ -79,14 +76,14 @@ fn derive<const N: usize>(master: &MasterKey, label: u8) -> [u8; N] {
     key
 }
 
-/// Stream and number of a packet where both ways of encryption want them. AES-GCM takes the last 12 bytes.
+/// SSRC and index, laid out for the IV. AES-GCM uses the last 12 bytes.
 fn place((ssrc, index): (u32, u64)) -> [u8; 14] {
     let [s0, s1, s2, s3] = ssrc.to_be_bytes();
     let [_, _, i0, i1, i2, i3, i4, i5] = index.to_be_bytes();
     [0, 0, 0, 0, s0, s1, s2, s3, i0, i1, i2, i3, i4, i5]
 }
 
-/// The count of rollovers in a number.
+/// The rollover counter (ROC) of a packet index.
 fn rollovers(index: u64) -> [u8; 4] {
     let [_, _, i0, i1, i2, i3, _, _] = index.to_be_bytes();
     [i0, i1, i2, i3]
@@ -110,7 +107,7 @@ impl AesCmHmac {
         mac
     }
 
-    /// Writes the tag behind the first `length` bytes. Returns the new length.
+    /// Appends the tag to the first `length` bytes. Returns the new length.
     fn sign(&self, buffer: &mut [u8], length: usize, more: &[u8]) -> Option<usize> {
         let mac = self.mac(buffer.get(..length)?, more);
         let tag = mac.finalize().into_bytes();
@@ -120,7 +117,7 @@ impl AesCmHmac {
         Some(end)
     }
 
-    /// The bytes before tag and name of the key, if the tag is right.
+    /// Verifies the tag, and returns the length without MKI and tag.
     fn check(&self, packet: &[u8], mki: usize, more: &[u8]) -> Option<usize> {
         let tag_at = packet.len().checked_sub(self.tag)?;
         let length = tag_at.checked_sub(mki)?;
@@ -172,7 +169,7 @@ impl Cipher {
                 let gcm = Gcm::Long(Box::new(Aes256Gcm::new(&key.into())));
                 return Self::Gcm(gcm, derive(master, salt));
             }
-            // Only sound has short tags (RFC 4568 §6.2.2).
+            // Only SRTP uses short tags (RFC 4568 §6.2.2).
             (Suite::Counter32, CipherPurpose::Packets) => 4,
             (Suite::Counter32 | Suite::Counter80, _) => 10,
         };
@@ -186,8 +183,7 @@ impl Cipher {
         }))
     }
 
-    /// Encrypts a packet of RTP behind its header. Returns its length with the tag; `None` if the buffer is
-    /// too small.
+    /// Encrypts an RTP payload. Returns the packet length with the tag; `None` if the buffer is too small.
     pub(super) fn protect_rtp(
         &self,
         buffer: &mut [u8],
@@ -210,8 +206,8 @@ impl Cipher {
         }
     }
 
-    /// Opens a packet of RTP that names its key in `mki` bytes. Returns its length without the tag; `None`
-    /// if that is wrong.
+    /// Decrypts an SRTP packet with an MKI of `mki` bytes. Returns its length without the tag; `None` if authentication
+    /// fails.
     pub(super) fn unprotect_rtp(
         &self,
         packet: &mut [u8],
@@ -236,7 +232,7 @@ impl Cipher {
         }
     }
 
-    /// Encrypts a packet of RTCP. Returns its length with number and tag.
+    /// Encrypts an RTCP packet. Returns its length with index and tag.
     pub(super) fn protect_rtcp(&self, buffer: &mut [u8], length: usize, (ssrc, index): (u32, u32)) -> Option<usize> {
         let place = place((ssrc, u64::from(index)));
         let word = (index | ENCRYPTED).to_be_bytes();
@@ -257,10 +253,9 @@ impl Cipher {
         }
     }
 
-    /// Opens a packet of RTCP. Returns its length without number and tag, and the number.
+    /// Decrypts an SRTCP packet. Returns its plain length and its index.
     pub(super) fn unprotect_rtcp(&self, packet: &mut [u8], mki: usize, ssrc: u32) -> Option<(usize, u32)> {
-        // Behind the packet stand the word and the name of the key. HMAC has its tag behind them, and AES-GCM
-        // before.
+        // The index and MKI follow the packet. The tag comes after them with HMAC, and before them with AES-GCM.
         let end = match self {
             Self::Counter(own) => own.check(packet, mki, &[])?,
             Self::Gcm(..) => packet.len().checked_sub(mki)?,
@@ -293,7 +288,7 @@ impl Cipher {
     }
 }
 
-/// The parts of an RTCP packet that AES-GCM signs without encrypting them (RFC 7714 §9.2).
+/// The associated data of an SRTCP packet under AES-GCM (RFC 7714 §9.2).
 fn signed(head: &[u8], word: [u8; WORD]) -> [u8; REPORT_HEADER + WORD] {
     let mut signed = [0; REPORT_HEADER + WORD];
     for (place, byte) in signed.iter_mut().zip(head.iter().chain(&word)) {

@@ -1,17 +1,16 @@
-//! Encrypted RTP and RTCP (SRTP, RFC 3711; AES-GCM, RFC 7714): packets are encrypted and opened in place.
+//! In-place SRTP and SRTCP (RFC 3711; AES-GCM, RFC 7714).
 //!
 //! | Module | Content |
 //! |---|---|
-//! | `cipher` | one packet, with its number given: encryption and tag |
-//! | `stream` | which number a packet has, and whether it has passed before |
+//! | `cipher` | encryption and authentication of one packet with a known index |
+//! | `stream` | index estimation and replay protection |
 //!
-//! The ciphers are those of the RustCrypto project. Its neighbours that have all of SRTP take memory for
-//! each packet, and none of them can go on with a stream that another machine has begun.
+//! The ciphers come from RustCrypto. Existing SRTP crates allocate for every packet, and none can resume a stream that
+//! another node started.
 //!
-//! Invariant: no two packets are ever encrypted with the same key, stream (SSRC) and number, because that
-//! would reveal both. What was sent is not known after a takeover. So [`SrtpSender`] begins anew each time, with
-//! a stream that has another SSRC. [`SrtpReceiver`] goes on with the count of rollovers that was written down, or the
-//! next one: the tag of the first packet tells.
+//! Invariant: no two packets are encrypted with the same key, SSRC and index, which would reveal both. After a failover
+//! the indices already sent are unknown, so [`SrtpSender`] always starts a new SSRC. [`SrtpReceiver`] resumes with the
+//! stored rollover counter or the next one, whichever authenticates the first packet.
 
 mod cipher;
 mod stream;
@@ -23,18 +22,18 @@ use self::stream::{InboundStream, ReplayWindow};
 use crate::limits;
 use crate::rtp;
 
-/// The header of RTCP that is not encrypted: a word, and the SSRC of the sender.
+/// The unencrypted RTCP header: the first word and the sender's SSRC.
 const REPORT_HEADER: usize = 8;
-/// Reports with one key (RFC 3711 §9.2).
+/// SRTCP packets per key (RFC 3711 §9.2).
 const REPORTS_MAX: u32 = 1 << 31;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum UnprotectError {
-    /// It was not encrypted with the agreed key, or was changed on its way.
+    /// Wrong key, or modified in transit.
     #[error("SRTP authentication failed")]
     Forged,
-    /// It has come before, or is too old to tell.
+    /// Already received, or older than the replay window.
     #[error("replayed packet")]
     Repeated,
 }
@@ -42,15 +41,15 @@ pub enum UnprotectError {
 pub struct SrtpSender {
     packets: Cipher,
     reports: Cipher,
-    /// The stream, and which of its numbers are used.
+    /// The current SSRC and its used indices.
     stream: Option<(u32, ReplayWindow)>,
-    /// Streams with this key before it.
+    /// SSRCs previously used with this key.
     former: Vec<u32>,
     reports_sent: u32,
 }
 
 impl SrtpSender {
-    /// Nothing may have been encrypted with this key before, but in streams with another SSRC.
+    /// The key must be unused, or used only with other SSRCs.
     pub fn new(key: &MasterKey) -> Self {
         Self {
             packets: Cipher::new(key, CipherPurpose::Packets),
@@ -61,9 +60,8 @@ impl SrtpSender {
         }
     }
 
-    /// Encrypts the packet in the first `length` bytes of a buffer. Returns its new length. `None` if the
-    /// buffer is too small, if the bytes are no RTP, or if its number was used before: then it must not be
-    /// sent.
+    /// Encrypts the packet in the first `length` bytes of `buffer` and returns its new length. `None` if the buffer is
+    /// too small, the packet is invalid or its index was already used; it must then not be sent.
     pub fn protect_rtp(&mut self, buffer: &mut [u8], length: usize) -> Option<usize> {
         let packet = buffer.get(..length)?;
         let header = rtp::header_length(packet)?;
@@ -71,6 +69,7 @@ impl SrtpSender {
         let window = match &mut self.stream {
             Some((known, window)) if *known == ssrc => window,
             stream => {
+                // The indices of an earlier SSRC are forgotten, so returning to it could reuse a keystream.
                 if self.former.contains(&ssrc) || self.former.len() >= limits::SRTP_STREAMS_SENT {
                     return None;
                 }
@@ -79,6 +78,7 @@ impl SrtpSender {
             }
         };
         let index = window.index_of(sequence)?;
+        // A relayed duplicate, or a late packet that FEC has already replaced, would reuse a keystream.
         if !window.is_new(index) {
             return None;
         }
@@ -102,13 +102,13 @@ pub struct SrtpReceiver {
     packets: Cipher,
     reports: Cipher,
     mki: usize,
-    /// Streams from which something has come, the latest one last.
+    /// Known inbound streams, most recently used last.
     streams: Vec<InboundStream>,
     recalled: Vec<Rollover>,
 }
 
 impl SrtpReceiver {
-    /// `mki` = bytes in each packet that name its key.
+    /// `mki` is the length of each packet's master key identifier, in bytes.
     pub fn new(key: &MasterKey, mki: u8) -> Self {
         Self {
             packets: Cipher::new(key, CipherPurpose::Packets),
@@ -119,26 +119,26 @@ impl SrtpReceiver {
         }
     }
 
-    /// How far streams had counted when they were heard last, perhaps by another machine.
+    /// Restores saved rollover counters, possibly from another node.
     pub fn restore_rollovers(&mut self, rollovers: Vec<Rollover>) {
         self.recalled = rollovers;
     }
 
-    /// How far the streams have counted, the latest one last.
+    /// The rollover counters, most recently used stream last.
     pub fn rollovers(&self) -> Vec<Rollover> {
         let heard = self.streams.iter();
         heard.filter_map(InboundStream::rollover).collect()
     }
 
-    /// The count of the present stream, once for each new one.
+    /// The current stream's rollover counter, once per change.
     pub fn take_new_rollover(&mut self) -> Option<Rollover> {
         self.streams.last_mut()?.take_new_rollover()
     }
 
-    /// Opens a packet in place. Returns its length without the tag.
+    /// Authenticates and decrypts a packet in place. Returns its length without the tag.
     ///
     /// # Errors
-    /// [`UnprotectError`]; the packet is unchanged then.
+    /// [`UnprotectError`]; the packet is left unchanged.
     pub fn unprotect_rtp(&mut self, packet: &mut [u8]) -> Result<usize, UnprotectError> {
         let header = rtp::header_length(packet).ok_or(UnprotectError::Forged)?;
         let (ssrc, sequence) = rtp::ssrc_and_sequence(packet).ok_or(UnprotectError::Forged)?;
@@ -150,6 +150,8 @@ impl SrtpReceiver {
         let candidates = stream::candidate_indexes(known, recalled, sequence);
         let [likeliest, ..] = candidates;
         let is_replay = |index: u64| heard.is_some_and(|heard| heard.is_replay(index, timestamp));
+        // This only selects the error. The other candidates are still tried, since the sender may have restarted or
+        // rolled over.
         let has_passed = likeliest.is_none_or(is_replay);
         let mut possible = candidates.into_iter().flatten().filter(|index| !is_replay(*index));
         let cipher = &self.packets;
@@ -162,6 +164,8 @@ impl SrtpReceiver {
             false => UnprotectError::Forged,
         })?;
         let told = recalled.map_or(0, |one| one.count);
+        // Update the state only after authentication, so that forged packets can neither move the replay window nor
+        // evict a stream.
         let heard = self.latest(at, ssrc);
         heard.resynchronise(index);
         heard.record_packet(index, told);
@@ -169,7 +173,7 @@ impl SrtpReceiver {
         Ok(length)
     }
 
-    /// The same for RTCP.
+    /// Like [`SrtpReceiver::unprotect_rtp`], for SRTCP.
     pub fn unprotect_rtcp(&mut self, packet: &mut [u8]) -> Result<usize, UnprotectError> {
         let ssrc = second_word(packet).ok_or(UnprotectError::Forged)?;
         let opened = self.reports.unprotect_rtcp(packet, self.mki, ssrc);
@@ -188,8 +192,7 @@ impl SrtpReceiver {
         self.streams.iter().position(|heard| heard.ssrc == ssrc)
     }
 
-    /// Puts a stream behind the others: that at this place, or a new one. The one that was not heard for the
-    /// longest time makes room.
+    /// Marks the stream at `at`, or a new one, as most recently used, evicting the least recently used if full.
     fn latest(&mut self, at: Option<usize>, ssrc: u32) -> &mut InboundStream {
         let count = self.streams.len();
         let heard = match at {
@@ -214,7 +217,7 @@ fn second_word(packet: &[u8]) -> Option<u32> {
     Some(u32::from_be_bytes(*word))
 }
 
-/// The protection of a leg: the keys of both sides, and what has passed with them.
+/// A leg's SRTP keys and stream state for both directions.
 pub(crate) struct SrtpSession {
     keys: SrtpKeys,
     pub(crate) outbound: SrtpSender,
@@ -226,16 +229,17 @@ impl SrtpSession {
         Self { keys, outbound: SrtpSender::new(&keys.ours), inbound: SrtpReceiver::new(&keys.theirs, keys.mki) }
     }
 
-    /// Goes on where another one was, as far as the keys are the same. False if ours is new: then another
-    /// stream has to begin.
+    /// Takes over the previous session's state for unchanged keys. False if the local key is new, which requires a new
+    /// stream.
     pub(crate) fn continue_from(&mut self, before: Self) -> bool {
         if (self.keys.theirs, self.keys.mki) == (before.keys.theirs, before.keys.mki) {
             self.inbound = before.inbound;
         } else {
-            // Some phones go on counting with a new key, and some begin anew.
+            // After rekeying, some phones keep their rollover counter and others reset it.
             self.inbound.restore_rollovers(before.inbound.rollovers());
         }
         let goes_on = self.keys.ours == before.keys.ours;
+        // A fresh sender would forget the indices already used with this key, and restart the SRTCP index at zero.
         if goes_on {
             self.outbound = before.outbound;
         }

@@ -1,37 +1,37 @@
-//! Numbers of packets. The wire has their lower 16 bits; the upper 32 count how often these have begun
-//! anew (RFC 3711 §3.3.1).
+//! SRTP packet indices and replay protection. The low 16 bits are the sequence number, and the upper 32 the rollover
+//! counter (RFC 3711 §3.3.1).
 
 use strowger_types::srtp::Rollover;
 
 use crate::limits;
 
-/// Numbers with one key (RFC 3711 §9.2).
+/// Packet indices per key (RFC 3711 §9.2).
 const NUMBERS: u64 = 1 << 48;
-/// The distance between two packets that look the same on the wire.
+/// The index distance between two packets with the same sequence number.
 const ROUND: u64 = 1 << 16;
-/// Packets that may still come late.
+/// The replay window, in packets.
 const LATE: u64 = 128;
 /// Timestamps this far before a stream's first packet count as used, because another node may have received them:
 /// 140 minutes at 8 kHz.
 const UNSEEN_PAST: u32 = 1 << 26;
 
-/// The numbers that have passed.
+/// A sliding window of seen packet indices.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct ReplayWindow {
-    /// One more than the highest; 0 = none has passed.
+    /// The highest index plus one; 0 if none has been seen.
     next: u64,
-    /// Bit n stands for the number n below the highest.
+    /// Bit n is the index n below the highest.
     passed: u128,
 }
 
 impl ReplayWindow {
-    /// The number of a packet, which is the nearest one to the highest. `None` for one from before the
-    /// first, or behind the last that a key allows.
+    /// Estimates a packet's index as the one nearest to the highest. `None` if it precedes the stream or exceeds the
+    /// key's limit.
     pub(super) fn index_of(&self, sequence: u16) -> Option<u64> {
         self.index_after(sequence, 0)
     }
 
-    /// The same, if so many numbers are missing.
+    /// Like `index_of`, assuming that `missing` indices were skipped.
     fn index_after(&self, sequence: u16, missing: u64) -> Option<u64> {
         let Some(highest) = self.next.checked_sub(1) else {
             return Some(u64::from(sequence) + missing);
@@ -42,7 +42,7 @@ impl ReplayWindow {
         index.filter(|index| *index < NUMBERS)
     }
 
-    /// False if the number has passed, or is too old to tell.
+    /// False if the index was seen or is older than the window.
     pub(super) fn is_new(&self, index: u64) -> bool {
         match self.next.checked_sub(index + 1) {
             Some(back) if back < LATE => (self.passed >> back) & 1 == 0,
@@ -94,10 +94,10 @@ impl Span {
 #[derive(Debug)]
 pub(super) struct InboundStream {
     pub(super) ssrc: u32,
-    /// `None` while only reports have come.
+    /// `None` until the first RTP packet.
     pub(super) packets: Option<ReplayWindow>,
     pub(super) reports: ReplayWindow,
-    /// The count of rollovers that is known elsewhere.
+    /// The rollover counter last reported or restored.
     told: u32,
     span: Option<Span>,
     /// The spans before each restart.
@@ -109,15 +109,16 @@ impl InboundStream {
         Self { ssrc, packets: None, reports: ReplayWindow::default(), told: 0, span: None, former: Vec::new() }
     }
 
-    /// Notes a packet. `recalled` is the count of rollovers that was written down before the first one.
+    /// Records a packet. `restored` is the rollover counter stored before the first one.
     pub(super) fn record_packet(&mut self, index: u64, recalled: u32) {
+        // The restored counter is already stored, so only a different one needs reporting.
         if self.packets.is_none() {
             self.told = recalled;
         }
         self.packets.get_or_insert_default().mark_seen(index);
     }
 
-    /// Notes the timestamp of an authenticated packet.
+    /// Records the timestamp of an authenticated packet.
     pub(super) fn record_timestamp(&mut self, index: u64, timestamp: u32) {
         let length = if self.former.is_empty() { UNSEEN_PAST } else { 0 };
         let first = Span { highest: index, earliest: timestamp.wrapping_sub(length), length };
@@ -127,11 +128,13 @@ impl InboundStream {
     /// True if such a packet may have been received before.
     pub(super) fn is_replay(&self, index: u64, timestamp: u32) -> bool {
         let has_it = |span: &Span| span.contains(index, timestamp);
+        // Some senders restart their sequence numbers under the same key and SSRC. Only a timestamp outside the used
+        // spans distinguishes that from a replay.
         let may_restart = self.former.len() < limits::SRTP_RESTARTS && !self.span.iter().any(has_it);
         self.former.iter().any(has_it) || (self.has_passed(index) && !may_restart)
     }
 
-    /// Resets the replay window if a packet that is no replay has an old index: the sender has restarted.
+    /// Resets the replay window if a packet that is not a replay has an old index: the sender has restarted.
     pub(super) fn resynchronise(&mut self, index: u64) {
         if self.has_passed(index) {
             self.former.extend(self.span.take());
@@ -143,7 +146,7 @@ impl InboundStream {
         self.packets.is_some_and(|window| !window.is_new(index))
     }
 
-    /// How far it has counted.
+    /// The current rollover counter.
     pub(super) fn rollover(&self) -> Option<Rollover> {
         let highest = self.packets.as_ref()?.next.checked_sub(1)?;
         let count = u32::try_from(highest / ROUND).ok()?;
@@ -151,7 +154,7 @@ impl InboundStream {
         Some(Rollover { ssrc, count })
     }
 
-    /// The same, once for each new count.
+    /// The rollover counter, once per change.
     pub(super) fn take_new_rollover(&mut self) -> Option<Rollover> {
         let now = self.rollover().filter(|now| now.count != self.told)?;
         self.told = now.count;
@@ -159,8 +162,8 @@ impl InboundStream {
     }
 }
 
-/// The numbers that a packet may have, the likeliest first. The tag tells which it is: after a takeover the
-/// count may have risen since it was written down, and so it may while nothing arrives for ten minutes.
+/// A packet's candidate indices, likeliest first; authentication decides between them. The rollover counter may have
+/// advanced since it was stored before a failover, or during ten minutes without packets.
 pub(super) fn candidate_indexes(
     known: Option<&ReplayWindow>,
     recalled: Option<&Rollover>,
@@ -173,12 +176,14 @@ pub(super) fn candidate_indexes(
         // A sender that restarts keeps its rollover counter, or resets it.
         let kept = known.next.saturating_sub(1) / ROUND * ROUND + first;
         let is_other = |index: &u64| ![nearest, later].contains(&Some(*index));
+        // Candidates are deduplicated, because each costs an authentication attempt.
         let reset = (first != kept).then_some(first);
         return [nearest, later, Some(kept).filter(is_other), reset.filter(is_other)];
     }
     match recalled {
         Some(recalled) if recalled.count > 0 => {
             let then = u64::from(recalled.count) * ROUND + first;
+            // The counter may have advanced just before the crash, or the sender may have reset it.
             [Some(then), Some(then + ROUND), Some(first), None]
         }
         Some(_) => [Some(first), Some(first + ROUND), None, None],
@@ -197,7 +202,7 @@ mod tests {
             (65_000, 65_000),
             (65_535, 65_535),
             (1, 65_537),
-            // One that comes late, and one after many were lost.
+            // A late packet, and one after heavy loss.
             (65_534, 65_534),
             (30_000, 95_536),
             (60_000, 125_536),

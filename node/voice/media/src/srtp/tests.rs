@@ -1,4 +1,4 @@
-//! Streams as two sides see them.
+//! SRTP between a sender and a receiver.
 
 use super::*;
 use strowger_types::srtp::Suite;
@@ -7,7 +7,7 @@ fn key(suite: Suite, byte: u8) -> MasterKey {
     MasterKey::new(suite, &vec![byte; suite.key_bytes()]).expect("its length")
 }
 
-/// A packet of RTP with 20 bytes of sound.
+/// An RTP packet with a 20-byte payload.
 fn packet(ssrc: u32, sequence: u16) -> Vec<u8> {
     let mut bytes = vec![0x80, 8];
     bytes.extend(sequence.to_be_bytes());
@@ -17,7 +17,7 @@ fn packet(ssrc: u32, sequence: u16) -> Vec<u8> {
     bytes
 }
 
-/// The packet as it goes over the wire.
+/// The encrypted packet.
 fn sealed(outbound: &mut SrtpSender, ssrc: u32, sequence: u16) -> Option<Vec<u8>> {
     let mut bytes = packet(ssrc, sequence);
     let length = bytes.len();
@@ -34,7 +34,7 @@ fn opened(inbound: &mut SrtpReceiver, bytes: &[u8]) -> Result<Vec<u8>, Unprotect
     Ok(bytes)
 }
 
-/// Packets that libsrtp has encrypted, from its own tests.
+/// Test vectors from libsrtp's test suite.
 #[test]
 fn packets_of_other_programs_are_read_and_written() {
     let sound = "800f1234decafbadcafebabeabababababababababababababababab";
@@ -137,7 +137,7 @@ fn no_number_is_used_twice_with_a_key() {
     let mut outbound = SrtpSender::new(&key(Suite::Counter80, 1));
     let mut uses = |ssrc, sequence| sealed(&mut outbound, ssrc, sequence).is_some();
     assert!(uses(1, 100) && uses(1, 102) && uses(1, 101));
-    // A packet that was repaired before it came late after all.
+    // A packet that was recovered by FEC arrives late after all.
     assert!(!uses(1, 101) && !uses(1, 102));
     assert!(uses(2, 101), "another stream");
     assert!(!uses(1, 103), "the first one never comes back");
@@ -147,7 +147,7 @@ fn no_number_is_used_twice_with_a_key() {
 #[test]
 fn a_stream_is_read_on_by_another_machine() {
     let own = key(Suite::Gcm128, 1);
-    // An hour of sound: the sequence numbers have begun anew three times.
+    // After an hour of audio, the sequence number has wrapped three times.
     let mut outbound = SrtpSender::new(&own);
     let mut window = ReplayWindow::default();
     window.mark_seen((3 << 16) | 65_000);
@@ -156,7 +156,7 @@ fn a_stream_is_read_on_by_another_machine() {
     let known = Rollover { ssrc: 5, count: 3 };
     for (recalled, is_read) in [
         (vec![known], true),
-        // The count rose just before the machine died.
+        // The counter advanced just before the node crashed.
         (vec![Rollover { count: 2, ..known }], true),
         (vec![Rollover { count: 1, ..known }], false),
         (vec![Rollover { ssrc: 6, ..known }], false),

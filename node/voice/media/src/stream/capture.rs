@@ -1,4 +1,4 @@
-//! Turns a caller's RTP into a gapless series of frames. Only packets behind a missing one are delayed.
+//! Turns a caller's RTP into a gapless series of frames. Only packets after a missing one are delayed.
 
 use std::time::{Duration, Instant};
 
@@ -8,7 +8,7 @@ use crate::g711::{self, Law};
 use crate::received::{OwnedPacket, ReceivedPacket};
 use crate::types::Codec;
 
-/// How long after its predecessor a missing packet is awaited, and how many packets may overtake it.
+/// How long to wait for a missing packet after its predecessor, and how many later packets to hold meanwhile.
 const REORDER_WAIT: Duration = Duration::from_millis(80);
 const REORDER_PACKETS: usize = 4;
 /// After this long without audio, silence is generated: a bot needs it to detect the end of a turn.
@@ -21,7 +21,7 @@ pub(super) struct Capture {
     samples: Vec<i16>,
     /// The timestamp of the next sample; `None` in a pause.
     expected: Option<u32>,
-    /// Packets behind a gap, with their timestamps.
+    /// Packets after a gap, with their timestamps.
     held: Vec<(u32, OwnedPacket)>,
     /// The time up to which audio was delivered.
     position: Instant,

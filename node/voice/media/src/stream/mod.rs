@@ -43,7 +43,7 @@ pub enum Input {
 }
 
 impl Input {
-    /// Its share of the playout buffer. The minimum bounds the number of items.
+    /// Bytes charged to the playout buffer. The minimum bounds the number of items.
     fn cost(&self) -> usize {
         let bytes = match self {
             Self::Audio(audio) => audio.len(),
@@ -97,7 +97,7 @@ pub struct Duplex {
 }
 
 impl Duplex {
-    /// Both ends. `emit` runs on a media thread, and must not block.
+    /// Creates both ends. `emit` runs on a media thread, and must not block.
     pub fn new(now: Instant, emit: impl FnMut(Output) + Send + 'static) -> (Self, PlayoutQueue) {
         let (inputs, inbox) = crossbeam_channel::unbounded();
         let queued = Arc::new(AtomicUsize::new(0));

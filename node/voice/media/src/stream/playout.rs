@@ -1,4 +1,4 @@
-//! The playout buffer of a bot: audio arrives in chunks of any size at any speed, and leaves on the leg's clock.
+//! A bot's playout buffer: audio arrives in chunks of any size at any rate, and is paced out on the leg's clock.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ pub(super) struct Playout {
     inbox: Receiver<(Instant, Input)>,
     queue: VecDeque<(Instant, Input)>,
     queued: Arc<AtomicUsize>,
-    /// The samples of the first chunk that were played.
+    /// Samples of the first chunk already played.
     played: usize,
     in_talkspurt: bool,
 }
@@ -30,6 +30,8 @@ impl Playout {
     pub(super) fn fill(&mut self, due: Instant, frame: &mut [u8], emit: &mut Emit) {
         for _ in 0..self.inbox.len() {
             self.queue.extend(self.inbox.try_recv());
+            // `Clear` is at the back, so this pops everything up to and including it. Cleared marks are still returned
+            // to the bot.
             while matches!(self.queue.back(), Some((_, Input::Clear))) {
                 self.in_talkspurt = false;
                 self.pop(emit);
@@ -51,6 +53,7 @@ impl Playout {
             }
             self.pop(emit);
         }
+        // After an underrun, the next audio is prebuffered again.
         self.in_talkspurt = filled == frame.len();
         frame[filled..].fill(SILENCE);
     }

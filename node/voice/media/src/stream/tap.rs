@@ -11,7 +11,7 @@ use crate::mix::limit_sample;
 use crate::ring::{AudioRing, Gate};
 use crate::types::LegKey;
 
-/// How long a ring keeps audio. It holds a second, of which up to 300 ms lie ahead.
+/// How long a ring retains audio. It holds one second, of which up to 300 ms are ahead of playout.
 const KEPT: Duration = Duration::from_millis(600);
 
 /// The sources of each channel. The default is silent.
@@ -22,7 +22,7 @@ impl Tap {
     /// How long after its end a frame should be read, so that late packets are in it.
     pub const DELAY: Duration = Duration::from_millis(60);
 
-    /// Replaces the sources. Nothing that a new one said before `now` is read.
+    /// Replaces the sources. Audio that a new source sent before `now` is never read.
     ///
     /// # Errors
     /// `Stopped`; the tap is then silent.
@@ -30,6 +30,7 @@ impl Tap {
         let before = std::mem::take(&mut self.0);
         let source = |ring: Arc<AudioRing>| {
             let known = before.iter().flatten().find(|(known, _)| Arc::ptr_eq(known, &ring));
+            // A source that stays connected keeps its gate; a new gate would hide its audio that is still in flight.
             let gate = known.map_or_else(|| ring.new_gate(now), |(_, gate)| Arc::clone(gate));
             (ring, gate)
         };

@@ -1,5 +1,5 @@
-//! The handshake that gives the keys of the sound (DTLS-SRTP, RFC 5764). The browser begins it, and each side
-//! knows the certificate of the other from signalling (RFC 5763).
+//! The DTLS-SRTP key exchange (RFC 5764). The browser is the client, and each side knows the other's certificate
+//! fingerprint from signalling (RFC 5763).
 
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -10,18 +10,16 @@ use strowger_types::srtp::{MasterKey, SrtpKeys, Suite};
 
 use crate::limits;
 
-/// The first repetition of what was lost. Later ones take twice as long each.
+/// The initial retransmission timeout, which doubles on each retry.
 const REPEAT_AFTER: Duration = Duration::from_millis(250);
-/// How often something is repeated.
 const REPETITIONS: usize = 5;
-/// A handshake that takes longer has failed.
 const HANDSHAKE_MAX: Duration = Duration::from_secs(15);
-/// Datagrams of a browser that may wait until those before them have come.
+/// Out-of-order datagrams to buffer.
 const WAITING_MAX: usize = 30;
-/// Room for the longest certificate that fits into these. The library panics at one that does not fit here.
+/// Fits the longest certificate that the queue can hold. The library panics if a certificate exceeds this buffer.
 const ROOM: usize = WAITING_MAX * limits::DATAGRAM_MAX;
 
-/// The certificate of this process, and the settings of its handshakes.
+/// This process's certificate and DTLS configuration.
 struct Identity {
     certificate: DtlsCertificate,
     fingerprint: [u8; 32],
@@ -36,7 +34,7 @@ impl Identity {
         name.push(rcgen::DnType::CommonName, "strowger");
         let certificate = params.self_signed(&key).ok()?.der().to_vec();
         let config = Config::builder()
-            // The address of the browser was proved before.
+            // ICE has already verified the browser's address.
             .use_server_cookie(false)
             .max_queue_rx(WAITING_MAX)
             .flight_start_rto(REPEAT_AFTER)
@@ -50,7 +48,7 @@ impl Identity {
         })
     }
 
-    /// It is made when it is needed first.
+    /// Generated on first use.
     fn present() -> Option<&'static Self> {
         static PRESENT: OnceLock<Option<Identity>> = OnceLock::new();
         PRESENT.get_or_init(Self::new).as_ref()
@@ -61,8 +59,8 @@ pub(super) fn hash(certificate: &[u8]) -> [u8; 32] {
     Sha256::digest(certificate).into()
 }
 
-/// SHA-256 of the certificate with which this process answers handshakes. Browsers want it in the SDP. It is
-/// made for each start anew. `None` if the system gives no random numbers.
+/// The SHA-256 fingerprint of this process's certificate, for the SDP. The certificate is regenerated on every start.
+/// `None` if the system RNG fails.
 pub fn fingerprint() -> Option<[u8; 32]> {
     Identity::present().map(|identity| identity.fingerprint)
 }
@@ -77,13 +75,13 @@ pub(super) enum DtlsError {
     Protocol(#[from] dimpl::Error),
 }
 
-/// A handshake with one browser. It stays after its end, because the last message may have been lost.
+/// A handshake with one browser. It is kept after completion, in case our last flight was lost.
 pub(super) struct Handshake {
     dtls: Dtls,
-    /// SHA-256 of the certificate that the browser must have.
+    /// The expected SHA-256 fingerprint of the browser's certificate.
     expected: [u8; 32],
     is_proved: bool,
-    /// When something is to be repeated.
+    /// The next retransmission deadline.
     due: Option<Instant>,
 }
 
@@ -99,7 +97,7 @@ impl Handshake {
         })
     }
 
-    /// Takes a datagram of the browser. Returns the keys when both sides have them.
+    /// Processes a datagram. Returns the keys once the handshake completes.
     pub(super) fn receive(
         &mut self,
         datagram: &[u8],
@@ -111,7 +109,7 @@ impl Handshake {
         self.go_on(send)
     }
 
-    /// Repeats what is due.
+    /// Retransmits if the timer has expired.
     pub(super) fn tick(&mut self, now: Instant, send: &mut dyn FnMut(&[u8])) -> Result<(), DtlsError> {
         if self.due.is_some_and(|due| due <= now) {
             self.dtls.handle_timeout(now)?;
@@ -133,6 +131,8 @@ impl Handshake {
                     }
                 }
                 Output::KeyingMaterial(material, profile) => {
+                    // The certificate is self-signed, so only the SDP fingerprint authenticates the browser. Keys
+                    // without that check must not be used.
                     let made = derive_srtp_keys(profile, &material).filter(|_| self.is_proved);
                     keys = Some(made.ok_or(DtlsError::NoKeys)?);
                 }
@@ -141,14 +141,14 @@ impl Handshake {
                     self.due = Some(due);
                     return Ok(keys);
                 }
-                // The end of a call is told by signalling, and nothing else is sent this way.
+                // Signalling ends the call, and no application data is expected.
                 _ => {}
             }
         }
     }
 }
 
-/// The keys that a handshake has given (RFC 5764 §4.2), as the side that was called in it has them.
+/// Splits the exported keying material (RFC 5764 §4.2), from the DTLS server's side.
 pub(super) fn derive_srtp_keys(profile: SrtpProfile, material: &[u8]) -> Option<SrtpKeys> {
     let suite = match profile {
         SrtpProfile::AES128_CM_SHA1_80 => Suite::Counter80,

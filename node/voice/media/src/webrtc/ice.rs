@@ -1,4 +1,4 @@
-//! Answers the checks with which a browser finds the way to us (ICE-lite, RFC 8445; STUN, RFC 8489).
+//! Answers a browser's connectivity checks (ICE-lite, RFC 8445; STUN, RFC 8489).
 
 use std::net::SocketAddr;
 
@@ -9,24 +9,24 @@ use tracing::Dispatch;
 
 use super::WebRtcParams;
 
-/// Addresses of a browser that are known at once: one for each of its networks, with IPv4 and IPv6.
+/// Verified addresses kept per browser: one for each of its networks, on IPv4 and IPv6.
 const PROVED_MAX: usize = 8;
 
-/// Longest answer: its head, an address of IPv6, two codes.
+/// Fits the longest response: header, IPv6 address, MESSAGE-INTEGRITY and FINGERPRINT.
 const ANSWER_MAX: usize = 128;
 
 pub(super) struct Ice {
     name: String,
     password: String,
     their_name: String,
-    /// Where checks came from that had the right password, the latest one last.
+    /// Sources of authenticated checks, most recent last.
     proved: Vec<SocketAddr>,
 }
 
 pub(super) struct BindingResponse {
     buffer: [u8; ANSWER_MAX],
     length: usize,
-    /// The browser has chosen this way for its sound (`USE-CANDIDATE`, RFC 8445 §7.3.1.5).
+    /// The check nominates this pair (`USE-CANDIDATE`, RFC 8445 §7.3.1.5).
     pub(super) is_chosen: bool,
 }
 
@@ -46,26 +46,25 @@ impl Ice {
         }
     }
 
-    /// Takes other credentials. The addresses that were proved stay until the browser has found another way
-    /// (RFC 8445 §9).
+    /// Handles an ICE restart. Verified addresses stay valid until the browser selects a new pair (RFC 8445 §9).
     pub(super) fn set_credentials(&mut self, agreed: &WebRtcParams) {
         *self = Self { proved: std::mem::take(&mut self.proved), ..Self::new(agreed) };
     }
 
-    /// True for an address from which the browser has proved that it knows the credentials.
+    /// True for an address that has sent an authenticated check.
     pub(super) fn is_verified(&self, source: SocketAddr) -> bool {
         self.proved.contains(&source)
     }
 
-    /// Where the latest check with the right password came from.
+    /// The source of the latest authenticated check.
     pub(super) fn latest_source(&self) -> Option<SocketAddr> {
         self.proved.last().copied()
     }
 
-    /// The answer to a check. `None` for anything else, and without the right credentials: nobody learns from
-    /// us that there is a leg here.
+    /// The response to an authenticated binding request. Anything else gets `None`, so that a scanner cannot detect the
+    /// leg.
     pub(super) fn answer(&mut self, datagram: &[u8], source: SocketAddr) -> Option<BindingResponse> {
-        // The library writes about odd messages to the log, which strangers could fill.
+        // The library logs malformed messages, which would let an attacker flood the log.
         let read = || StunMessage::parse(datagram).ok();
         let check = tracing::dispatcher::with_default(&Dispatch::none(), read)?;
         let (own, theirs) = check.split_username()?;
@@ -86,7 +85,7 @@ impl Ice {
     }
 }
 
-/// HMAC-SHA1, which proves the password (RFC 8489 §14.5).
+/// HMAC-SHA1 for MESSAGE-INTEGRITY (RFC 8489 §14.5).
 pub(super) fn hmac_sha1(key: &[u8], parts: &[&[u8]]) -> [u8; 20] {
     let mac = Hmac::<Sha1>::new_from_slice(key);
     let mut mac = mac.expect("HMAC takes a key of any length");

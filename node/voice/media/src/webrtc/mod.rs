@@ -1,14 +1,14 @@
-//! The far end of a leg when it is a browser (WebRTC, RFC 8834).
+//! The WebRTC transport of a browser leg (RFC 8834).
 //!
-//! Everything arrives at the port of the sound, and the first byte says what it is (RFC 7983): checks of the
-//! way (`ice`), the handshake that gives the keys (`dtls`), and then encrypted sound and reports. These are as
-//! with any other phone that encrypts, see [`srtp`](crate::srtp).
+//! Everything arrives on the RTP port and is demultiplexed by its first byte (RFC 7983): connectivity checks (`ice`),
+//! the key exchange (`dtls`), and then SRTP and SRTCP, which are handled as for any other leg (see
+//! [`srtp`](crate::srtp)).
 //!
-//! We answer checks and make none (ICE-lite, RFC 8445 §2.5), since a service address is reached by everybody.
-//! So the browser chooses where its sound comes from, and proves with each check that it may.
+//! We answer checks but send none (ICE-lite, RFC 8445 §2.5), since a service address is reachable by every client. The
+//! browser selects the candidate pair, and authenticates each check.
 //!
-//! Invariants: who does not know the credentials of the leg gets no answer to anything; nothing is sent to
-//! an address from which nobody has proved them.
+//! Invariants: a sender without the leg's credentials gets no response at all, and nothing is sent to an address that
+//! has not authenticated.
 
 mod dtls;
 mod ice;
@@ -24,26 +24,25 @@ use self::dtls::Handshake;
 pub use self::dtls::fingerprint;
 use self::ice::Ice;
 
-/// A browser that has not been heard for so long gets nothing more (RFC 7675 §5.1). It checks the way every
-/// few seconds.
+/// Consent expires after this long without traffic (RFC 7675 §5.1). Browsers send a check every few seconds.
 const SILENT_MAX: Duration = Duration::from_secs(30);
 
-/// Handshakes of a leg, each of which takes a millisecond of the thread. One is the rule, and another one
-/// follows when the first has failed.
+/// Handshake attempts per leg; each costs the worker a millisecond. Normally there is one, with retries only after a
+/// failure.
 const HANDSHAKES_MAX: u8 = 5;
 
-/// The agreement with a browser beside codecs (RFC 8839, RFC 8122).
+/// The ICE and DTLS parameters from the SDP (RFC 8839, RFC 8122).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WebRtcParams {
-    /// Our name in checks (`ice-ufrag`).
+    /// Our `ice-ufrag`.
     pub name: String,
-    /// Our password in checks (`ice-pwd`).
+    /// Our `ice-pwd`.
     pub password: String,
-    /// The browser's name in checks.
+    /// The browser's `ice-ufrag`.
     pub their_name: String,
     /// SHA-256 of the browser's certificate.
     pub fingerprint: [u8; 32],
-    /// Keys that another node has agreed on with this browser. Without them a handshake gives some.
+    /// Keys that another node negotiated with this browser. Without them, a handshake is required.
     pub keys: Option<SrtpKeys>,
 }
 
@@ -53,21 +52,21 @@ pub(crate) struct WebRtcTransport {
     handshake: Option<Box<Handshake>>,
     handshakes: u8,
     is_secured: bool,
-    /// When the browser has proved last that it is there.
+    /// The latest authenticated check or packet.
     heard_at: Option<Instant>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum DemuxResult {
-    /// It was for this module.
+    /// Handled internally.
     Done,
-    /// A check from a way that reaches us. True if the browser has chosen this way for its sound.
+    /// A successful connectivity check. True if it nominates this candidate pair.
     Checked(bool),
-    /// The handshake is over.
+    /// The handshake has completed.
     Agreed(SrtpKeys),
-    /// A packet of encrypted sound, or a report.
+    /// SRTP or SRTCP.
     Sound,
-    /// It is from somebody who has proved nothing.
+    /// From an unauthenticated sender.
     Refused,
 }
 
@@ -83,8 +82,8 @@ impl WebRtcTransport {
         }
     }
 
-    /// Takes in what was agreed anew. The keys stay as long as the browser has the same certificate (RFC 8842
-    /// §5.5): a change of the way alone does not end them. False if it has another one: then this link is over.
+    /// Applies renegotiated parameters. The keys survive an ICE restart as long as the certificate is unchanged (RFC
+    /// 8842 §5.5). False if it has changed, which needs a new transport.
     pub(crate) fn renegotiate(&mut self, agreed: &WebRtcParams) -> bool {
         if self.fingerprint != agreed.fingerprint {
             return false;
@@ -94,17 +93,19 @@ impl WebRtcTransport {
         true
     }
 
-    /// True if sound can be sent.
+    /// True if media may be sent: the keys exist and consent is fresh.
     pub(crate) fn is_open(&self, now: Instant) -> bool {
         let silent = |at: Instant| now.saturating_duration_since(at);
         self.is_secured && self.heard_at.is_some_and(|at| silent(at) < SILENT_MAX)
     }
 
     pub(crate) fn on_media_received(&mut self, now: Instant) {
+        // Authenticated media also renews consent, so that audio resumes after a failover without waiting for the next
+        // check.
         self.heard_at = Some(now);
     }
 
-    /// Takes a datagram that came to the port of the sound. Answers go out at once.
+    /// Demultiplexes a datagram from the RTP port. Responses are sent immediately.
     pub(crate) fn receive(
         &mut self,
         datagram: &[u8],
@@ -115,37 +116,37 @@ impl WebRtcTransport {
         match datagram.first().copied() {
             Some(0..=3) => self.check(datagram, source, now, socket),
             Some(20..=63) => self.shake(datagram, source, now, socket),
-            // The browser may speak before we have its last message of the handshake.
+            // The browser may send media before its last handshake flight reaches us.
             Some(128..=191) if !self.is_secured => DemuxResult::Done,
             Some(128..=191) => DemuxResult::Sound,
             _ => DemuxResult::Refused,
         }
     }
 
-    /// Answers a check of the way.
+    /// Answers a connectivity check.
     fn check(&mut self, datagram: &[u8], source: SocketAddr, now: Instant, socket: &UdpSocket) -> DemuxResult {
         let Some(answer) = self.ice.answer(datagram, source) else {
             return DemuxResult::Refused;
         };
-        // The browser asks again if the answer is lost.
+        // The browser retransmits if the response is lost.
         let _ = socket.send_to(answer.bytes(), source);
         self.heard_at = Some(now);
         DemuxResult::Checked(answer.is_chosen)
     }
 
-    /// Goes on with the handshake. Only from an address that was proved does it begin, so that nobody makes us
-    /// calculate, or send our certificate to a victim.
+    /// Advances the handshake. Only ICE-verified addresses are served, so that an attacker cannot burn our CPU or
+    /// reflect our certificate at a victim.
     fn shake(&mut self, datagram: &[u8], source: SocketAddr, now: Instant, socket: &UdpSocket) -> DemuxResult {
         if !self.ice.is_verified(source) {
             return DemuxResult::Refused;
         }
-        // It is put back when it has gone on: after a panic in there, this leg begins at most a few others.
+        // Put back only on success, so that after a panic in the library this leg starts at most a few more handshakes.
         let present = self.handshake.take().or_else(|| self.next_handshake(now));
         let Some(mut handshake) = present else {
             return DemuxResult::Refused;
         };
         let agreed = handshake.receive(datagram, now, &mut |bytes| {
-            // It is repeated if it is lost.
+            // A lost flight is retransmitted.
             let _ = socket.send_to(bytes, source);
         });
         match agreed {
@@ -162,6 +163,7 @@ impl WebRtcTransport {
     }
 
     fn next_handshake(&mut self, now: Instant) -> Option<Box<Handshake>> {
+        // Once keys exist, including those restored after a failover, a new handshake must not replace them.
         if self.is_secured || self.handshakes >= HANDSHAKES_MAX {
             return None;
         }
@@ -169,7 +171,7 @@ impl WebRtcTransport {
         Handshake::new(self.fingerprint, now).map(Box::new)
     }
 
-    /// Repeats what was lost of the handshake. Called every 50 ms.
+    /// Drives DTLS retransmissions. Called every 50 ms.
     pub(crate) fn tick(&mut self, now: Instant, socket: &UdpSocket) {
         let (Some(handshake), Some(to)) = (&mut self.handshake, self.ice.latest_source()) else {
             return;

@@ -1,5 +1,5 @@
-//! A browser of our own: it checks the way, shakes hands as the calling side, and exchanges encrypted sound with
-//! an engine on loopback.
+//! A simulated browser: sends connectivity checks, acts as the DTLS client, and exchanges SRTP with an engine on
+//! loopback.
 
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::srtp::{SrtpReceiver, SrtpSender};
 use crate::types::{Codec, EngineConfig, LegKey, LegMedia};
 
 const PATIENCE: Duration = Duration::from_secs(10);
-/// Nothing comes within this time where nothing is to come. An answer on loopback takes far less.
+/// How long to wait when no response is expected. A loopback reply takes far less.
 const NOTHING: Duration = Duration::from_millis(100);
 const PASSWORD: &str = "a-password-of-24-letters";
 
@@ -26,7 +26,7 @@ const PASSWORD: &str = "a-password-of-24-letters";
 struct Browser {
     socket: UdpSocket,
     certificate: DtlsCertificate,
-    /// Encrypts and opens packets, once there are keys.
+    /// Set after the handshake.
     srtp: Option<(SrtpSender, SrtpReceiver)>,
     sequence: u16,
 }
@@ -72,13 +72,13 @@ impl Browser {
         SocketAddr::from(([127, 0, 0, 1], open.rtp_port))
     }
 
-    /// Checks the way, as the browser does that the leg was told of.
+    /// Sends a connectivity check with the correct credentials.
     fn checks(&self, to: SocketAddr) {
         let is_answered = self.check(to, ("here:there", PASSWORD), PATIENCE);
         assert!(is_answered, "the browser finds the way");
     }
 
-    /// Checks the way with these names and this password. True if the check was answered within `wait`.
+    /// Sends a connectivity check with these credentials. True if it is answered within `timeout`.
     fn check(&self, to: SocketAddr, (names, password): (&str, &str), wait: Duration) -> bool {
         let asked = TransId::new();
         let check = StunMessage::binding_request(names, asked, true, 1, 1, true);
@@ -99,8 +99,7 @@ impl Browser {
         true
     }
 
-    /// Shakes hands as the side that begins. Returns the hash of the other side's certificate, or `None` if
-    /// that side stops to answer.
+    /// Runs the DTLS handshake as client. Returns the peer's certificate fingerprint, or `None` if it stops responding.
     fn shake(&mut self, to: SocketAddr) -> Option<[u8; 32]> {
         let config = Arc::new(Config::builder().build().expect("usual settings"));
         let mut dtls = Dtls::new_12(config, self.certificate.clone(), Instant::now());
@@ -116,7 +115,7 @@ impl Browser {
                     Output::PeerCert(certificate) => proved = Some(hash(certificate)),
                     Output::KeyingMaterial(material, profile) => {
                         assert_eq!(profile, SrtpProfile::AEAD_AES_256_GCM);
-                        // As the other side has them.
+                        // The keys are from the server's side, so swap them.
                         let keys = derive_srtp_keys(profile, &material).expect("enough");
                         let srtp = (SrtpSender::new(&keys.theirs), SrtpReceiver::new(&keys.ours, 0));
                         self.srtp = Some(srtp);
@@ -135,7 +134,7 @@ impl Browser {
         }
     }
 
-    /// Says 20 ms of one byte.
+    /// Sends 20 ms of a constant byte.
     fn say(&mut self, to: SocketAddr, byte: u8) {
         self.sequence = self.sequence.wrapping_add(1);
         let mut buffer = [byte; 300];
@@ -145,7 +144,7 @@ impl Browser {
         self.socket.send_to(&buffer[..length], to).expect("sends");
     }
 
-    /// The next sound: its SSRC and payload. Reports are left out.
+    /// The SSRC and payload of the next RTP packet, skipping RTCP.
     fn hear(&mut self) -> (u32, Vec<u8>) {
         let mut buffer = [0; 2_000];
         loop {
@@ -160,14 +159,14 @@ impl Browser {
     }
 }
 
-/// The head of a packet with G.711.
+/// A G.711 RTP header.
 fn packet(sequence: u16) -> [u8; 12] {
     let [high, low] = sequence.to_be_bytes();
     let [t0, t1, t2, t3] = (u32::from(sequence) * 160).to_be_bytes();
     [0x80, 0, high, low, t0, t1, t2, t3, 1, 2, 3, 4]
 }
 
-/// A plain phone, connected to a leg of its own.
+/// A plain RTP phone with its own leg.
 struct Phone {
     socket: UdpSocket,
     to: SocketAddr,
@@ -212,7 +211,7 @@ fn agreed_keys(events: &EventReceiver) -> SrtpKeys {
     }
 }
 
-/// Both talk once in each direction. Returns the SSRC of what the browser has heard.
+/// Sends one packet each way. Returns the SSRC that the browser received.
 fn talk(browser: &mut Browser, at: SocketAddr, phone: &mut Phone) -> u32 {
     browser.say(at, 7);
     assert_eq!(phone.hear(), [7; 160]);
@@ -226,7 +225,7 @@ fn talk(browser: &mut Browser, at: SocketAddr, phone: &mut Phone) -> u32 {
 fn browser_and_phone_talk_and_go_on_with_another_node() {
     let (first, events) = engine(31_100);
     let (here, there) = (LegKey(1), LegKey(2));
-    // Its certificate comes in several datagrams.
+    // Its certificate spans several datagrams.
     let mut browser = Browser::named(&"b".repeat(5_000));
     let at = browser.join(&first, here, browser.media());
     let mut phone = Phone::join(&first, there);
@@ -236,7 +235,7 @@ fn browser_and_phone_talk_and_go_on_with_another_node() {
     let keys = agreed_keys(&events);
     let ssrc = talk(&mut browser, at, &mut phone);
 
-    // The next node has the keys from the row. The browser neither checks nor shakes hands again.
+    // The new node gets the keys from the row. The browser repeats neither ICE nor DTLS.
     let (second, _events) = engine(31_110);
     let agreed = WebRtcParams { keys: Some(keys), ..browser.media() };
     let at = browser.join(&second, here, agreed);
@@ -254,7 +253,7 @@ fn strangers_get_no_answer_to_anything() {
     for proof in [("here:there", "another-password-of-24-l"), ("here:nobody", PASSWORD), ("nobody:there", PASSWORD)] {
         assert!(!browser.check(at, proof, NOTHING), "{proof:?}");
     }
-    // A handshake, plain sound, and a message of STUN that is no check.
+    // A DTLS record, plain RTP, and a STUN message that is not a binding request.
     browser.socket.set_read_timeout(Some(NOTHING)).expect("sets");
     let hello = [&[22, 254, 253][..], &[0; 60]].concat();
     let sound = [&packet(1)[..], &[7; 160]].concat();
@@ -263,7 +262,7 @@ fn strangers_get_no_answer_to_anything() {
         browser.socket.send_to(bytes, at).expect("sends");
     }
     assert!(browser.socket.recv(&mut [0; 2_000]).is_err(), "silence");
-    // The browser itself is answered all the same.
+    // The real browser is still answered.
     browser.checks(at);
     assert!(browser.shake(at).is_some());
 }

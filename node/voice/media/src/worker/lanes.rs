@@ -1,6 +1,7 @@
-//! When a worker looks at the lanes of its legs: in each slow round, and before it does anything else with a leg.
+//! The worker's side of the kernel relay. Entries are synced in each housekeeping pass, and before any other operation
+//! on a leg.
 //!
-//! An open lane leads from a leg to its `peer`. It is closed before either of the two changes.
+//! An open entry forwards from a leg to its `peer`, and is closed before either changes.
 
 use std::time::Instant;
 
@@ -8,18 +9,19 @@ use super::{LegEventSink, Worker};
 use crate::leg::{Leg, LegSettings};
 use crate::limits::{LANE_CHECK, SLOW_ROUND};
 
-/// Slow rounds from one check of a lane to the next.
+/// Housekeeping passes between two refreshes of an entry.
 const CHECK_ROUNDS: usize = (LANE_CHECK.as_millis() / SLOW_ROUND.as_millis()) as usize;
 
 impl Worker {
-    /// The slow round of all lanes. Some are closed for a check: their next packet passes the firewall.
+    /// Housekeeping for all entries. Some are closed for a refresh, so that their next packet passes through the
+    /// firewall.
     pub(super) fn check_offloads(&mut self, now: Instant) {
         for slot in 0..self.legs.len() {
             self.with_lane(slot, |from, to, rules, sink| {
                 from.check_offload(to, now, rules, sink);
             });
         }
-        // A closed lane does not outlive the process. So the legs take turns, and few are closed at any moment.
+        // A closed entry does not survive a crash, so refreshes are staggered and few are closed at any moment.
         self.check_turn = (self.check_turn + 1) % CHECK_ROUNDS;
         for slot in (self.check_turn..self.legs.len()).step_by(CHECK_ROUNDS) {
             self.stop_offload(slot);
@@ -29,21 +31,21 @@ impl Worker {
         }
     }
 
-    /// Closes the lane of the packets that a leg receives.
+    /// Closes the entry for a leg's inbound packets.
     pub(super) fn stop_offload(&mut self, slot: usize) {
         self.with_lane(slot, |from, to, _, sink| {
             from.stop_offload(to, Instant::now(), sink);
         });
     }
 
-    /// Closes the lanes from a leg and to it.
+    /// Closes a leg's entries in both directions.
     pub(super) fn stop_offloads(&mut self, slot: usize) {
         for slot in self.with_source(slot) {
             self.stop_offload(slot);
         }
     }
 
-    /// Brings the figures of a leg up to date.
+    /// Brings a leg's statistics up to date.
     pub(super) fn sync_offloads(&mut self, slot: usize) {
         for slot in self.with_source(slot) {
             self.with_lane(slot, |from, to, _, sink| {
@@ -58,7 +60,7 @@ impl Worker {
         std::iter::once(slot).chain(leg.and_then(|leg| leg.relayed_from))
     }
 
-    /// Acts on a leg whose lane is open, and on the leg to which the lane leads.
+    /// Runs `action` on an offloaded leg and its peer.
     fn with_lane(&mut self, slot: usize, act: impl FnOnce(&mut Leg, &mut Leg, &LegSettings, &mut LegEventSink)) {
         let leg = self.legs.get(slot).and_then(Option::as_ref);
         if let Some(peer) = leg.filter(|leg| leg.is_offloaded()).and_then(|leg| leg.peer)

@@ -14,6 +14,7 @@ impl Worker {
     }
 
     pub(super) fn release_reordered(&mut self, now: Instant) {
+        // The loop is bounded because `schedule_release` adds entries as it runs.
         for _ in 0..self.reordering.len() {
             let Some(&(_, slot)) = self.reordering.first().filter(|(at, _)| *at <= now) else {
                 return;

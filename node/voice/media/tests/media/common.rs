@@ -1,4 +1,4 @@
-//! A phone that speaks RTP from a plain socket, and short ways to set up an engine.
+//! A simple RTP phone on a UDP socket, and engine setup helpers.
 
 use std::f64::consts::TAU;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
@@ -6,18 +6,18 @@ use std::time::{Duration, Instant};
 
 use strowger_media::{Codec, Engine, EngineConfig, Event, EventReceiver, Law, LegKey, LegMedia, Tone};
 
-/// Longest time an expected event may take, generous for a busy machine.
+/// Timeout for expected events, generous for a busy machine.
 pub const PATIENCE: Duration = Duration::from_secs(10);
 
-/// The tones of the phones with the keys 1, 2 and 3, in Hz. A frame of 20 ms has whole periods of
-/// each, so it tells them apart.
+/// The tones of legs 1, 2 and 3, in Hz. A 20 ms frame holds whole periods of each, so they are separable within a
+/// frame.
 pub const TONES: [u16; 3] = [500, 900, 1_300];
 
 pub fn local(last: u8) -> IpAddr {
     IpAddr::V4(Ipv4Addr::new(127, 0, 0, last))
 }
 
-/// An engine on a port range of its own, so that tests may run beside each other.
+/// An engine with its own port range, so that tests can run in parallel.
 pub fn engine(ports: std::ops::RangeInclusive<u16>, workers: usize) -> (Engine, EventReceiver) {
     Engine::start(EngineConfig { workers, ports, ..EngineConfig::default() }).expect("starts")
 }
@@ -61,12 +61,12 @@ impl Phone {
         Self::at(leg, SocketAddr::new(at, ports.rtp_port))
     }
 
-    /// Another socket that talks to the same port.
+    /// Another socket that sends to the same leg.
     pub fn at(leg: LegKey, to: SocketAddr) -> Self {
         Self::from_host(local(1), leg, to)
     }
 
-    /// The same, from another host.
+    /// Like `for_leg`, from another host.
     pub fn from_host(host: IpAddr, leg: LegKey, to: SocketAddr) -> Self {
         let socket = UdpSocket::bind((host, 0)).expect("binds");
         socket.set_read_timeout(Some(PATIENCE)).expect("sets");
@@ -77,14 +77,14 @@ impl Phone {
         LegMedia::new(self.socket.local_addr().expect("bound"), codec)
     }
 
-    /// Sends 20 ms of audio: a packet full of one byte.
+    /// Sends 20 ms of audio with a constant byte.
     pub fn talk(&mut self, codec: Codec, byte: u8) {
         self.sequence = self.sequence.wrapping_add(1);
         self.timestamp = self.timestamp.wrapping_add(160);
         self.raw(codec.payload_type(), &[byte; 160]);
     }
 
-    /// Sends a packet with the present sequence number and timestamp.
+    /// Sends a packet with the current sequence number and timestamp.
     pub fn raw(&self, payload_type: u8, payload: &[u8]) {
         let mut bytes = vec![0x80, payload_type];
         bytes.extend(self.sequence.to_be_bytes());
@@ -103,7 +103,7 @@ impl Phone {
         self.listen_for(PATIENCE).expect("a packet in time")
     }
 
-    /// The next packet, if it comes within `wait`.
+    /// The next packet, if it arrives within `timeout`.
     pub fn listen_for(&self, wait: Duration) -> Option<Rtp> {
         self.socket.set_read_timeout(Some(wait)).expect("sets");
         let mut bytes = [0; 2_000];
@@ -121,8 +121,8 @@ impl Phone {
         })
     }
 
-    /// Waits until the engine has received this many packets of the leg. Datagrams of one socket
-    /// are read in order, so everything sent before the last of them is handled too.
+    /// Waits until the engine has received this many packets on the leg. A socket is read in order, so everything sent
+    /// earlier has been handled too.
     pub fn wait_until_received(&self, engine: &Engine, packets: u64) {
         let give_up = Instant::now() + PATIENCE;
         while engine.stats(self.leg).expect("open").packets_received < packets {
@@ -132,7 +132,7 @@ impl Phone {
     }
 }
 
-/// The next event for which `wanted` returns a value; other events are skipped.
+/// The next event for which `expected` returns a value; other events are skipped.
 pub fn event<T>(events: &EventReceiver, wanted: impl Fn(&Event) -> Option<T>) -> T {
     let give_up = Instant::now() + PATIENCE;
     loop {
@@ -144,7 +144,7 @@ pub fn event<T>(events: &EventReceiver, wanted: impl Fn(&Event) -> Option<T>) ->
     }
 }
 
-/// Lets phones send their tones for so many frames of 20 ms.
+/// Sends each phone's tone for `frames` frames of 20 ms.
 pub fn talk(phones: &mut [Phone], frames: u32) {
     let clip = |phone: &Phone| Tone::Sine(TONES[phone.leg.0 as usize - 1]).clip();
     let clips: Vec<_> = phones.iter().map(clip).collect();
@@ -160,8 +160,8 @@ pub fn talk(phones: &mut [Phone], frames: u32) {
     }
 }
 
-/// The part that a frequency has of a sound's power. Frames are measured one by one, so that a
-/// sample more or less between them changes nothing.
+/// The fraction of a signal's power at one frequency. Frames are measured separately, so a sample slip between them has
+/// no effect.
 pub fn share(sound: &[i16], hz: u16) -> f64 {
     let (mut found, mut all) = (0.0, 0.0);
     for frame in sound.chunks_exact(160) {

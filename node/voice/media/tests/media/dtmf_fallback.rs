@@ -9,7 +9,7 @@ use strowger_media::{Codec, Event};
 use crate::impaired::rtp;
 use crate::rig::{LISTENER, Rig, TALKER, Timed};
 
-/// The tones of 2, 5, 5 and 0, each 120 ms with an equal pause. The fives may come as events too.
+/// In-band digits 2, 5, 5 and 0, each 120 ms with an equal pause. With `has_event`, the fives are also sent as events.
 fn pin(codec: Codec, has_event: bool) -> Vec<Timed> {
     let (mut coder, rate) = (Coder::new(codec), Coder::rate(codec));
     let step = u64::from(codec.clock_rate()) / 50;

@@ -1,11 +1,11 @@
-//! Fax through the relay: as datagrams of T.38, and as sound in G.711. Nothing changes a byte.
+//! Fax relay, as T.38 datagrams and as G.711 pass-through. Both must be byte-exact.
 
 use std::time::Duration;
 
 use crate::common::{Phone, engine, event, local};
 use strowger_media::{Codec, DtmfTransport, Engine, EngineConfig, Event, LegMedia, limits};
 
-/// A phone that has fax in the place of sound.
+/// A T.38 endpoint.
 fn gateway(engine: &Engine, key: u128) -> Phone {
     let phone = Phone::open(engine, key, local(2));
     to_fax(engine, &phone);
@@ -18,7 +18,7 @@ fn to_fax(engine: &Engine, phone: &Phone) {
     engine.stats(phone.leg).expect("carried out");
 }
 
-/// The next datagram that reaches a phone, whatever it is.
+/// The next datagram that a phone receives, unparsed.
 fn next(phone: &Phone) -> Vec<u8> {
     let mut bytes = [0; 2_000];
     let (length, _) = phone.socket.recv_from(&mut bytes).expect("in time");
@@ -30,10 +30,10 @@ fn datagrams_of_fax_pass_byte_for_byte_both_ways() {
     let (engine, events) = engine(30_500..=30_509, 1);
     let (a, b) = (gateway(&engine, 1), gateway(&engine, 2));
     engine.bridge(a.leg, b.leg).expect("bridges");
-    // Sound that was under way is dropped.
+    // RTP that was still in flight is dropped.
     a.raw(8, &[0xd5; 160]);
     for number in 0..50_u8 {
-        // The second byte of some looks like that of an RTCP packet.
+        // In some, the second byte looks like an RTCP packet type.
         let mut datagram = vec![0, 160 + number];
         let length = usize::from(number) * 28;
         datagram.extend((0..length).map(|at| (at * 201) as u8 ^ number));
@@ -42,7 +42,7 @@ fn datagrams_of_fax_pass_byte_for_byte_both_ways() {
             assert!(next(to) == datagram, "datagram {number}");
         }
     }
-    // So is what comes from another host, and what is too long.
+    // Foreign and oversized datagrams are dropped.
     let stranger = Phone::from_host(local(9), a.leg, a.to);
     stranger.bytes(&[0, 66, 1, 2, 3]);
     a.bytes(&[0; 1_600]);
@@ -52,7 +52,7 @@ fn datagrams_of_fax_pass_byte_for_byte_both_ways() {
     assert_eq!((stats.packets_received, stats.packets_sent), (51, 50));
     assert_eq!((stats.foreign_dropped, stats.malformed_dropped), (1, 1));
 
-    // Nobody is missed who sends nothing for longer than a phone would.
+    // Silence during fax does not raise `AudioMissing`.
     let missing = |event: &Event| matches!(event, Event::AudioMissing { .. }).then_some(());
     std::thread::sleep(limits::AUDIO_MISSING_AFTER + Duration::from_millis(500));
     while let Some(event) = events.try_recv() {
@@ -67,7 +67,7 @@ fn fax_machine_behind_a_nat_is_known_by_one_datagram() {
     let (engine, _events) = engine(30_540..=30_549, 1);
     let (named, other) = (gateway(&engine, 1), gateway(&engine, 2));
     engine.bridge(named.leg, other.leg).expect("bridges");
-    // It sends from another port than its SDP names.
+    // It sends from a different port than its SDP advertises.
     let seen = Phone::at(named.leg, named.to);
     seen.bytes(&[0, 1]);
     assert_eq!(next(&other), [0, 1]);
@@ -75,7 +75,7 @@ fn fax_machine_behind_a_nat_is_known_by_one_datagram() {
     assert_eq!(next(&seen), [0, 2]);
 }
 
-/// Its call would never end if nobody asked a machine without power whether it is there.
+/// Otherwise the call of a fax machine that lost power would never end.
 #[test]
 fn long_silence_of_a_fax_machine_is_reported() {
     let config =
@@ -97,7 +97,7 @@ fn fax_and_sound_never_reach_the_wrong_end() {
     gateway.wait_until_received(&engine, 1);
     phone.talk(Codec::Pcma, 7);
     phone.wait_until_received(&engine, 1);
-    // The phone changes too, and only what comes then passes.
+    // Once the phone switches too, only new datagrams are relayed.
     to_fax(&engine, &phone);
     gateway.bytes(&[0, 2]);
     assert_eq!(next(&phone), [0, 2]);
@@ -108,7 +108,7 @@ fn fax_and_sound_never_reach_the_wrong_end() {
 #[test]
 fn fax_as_sound_passes_untouched() {
     let (engine, _events) = engine(30_520..=30_529, 1);
-    // One of them has no telephone events, so its sound is listened to for keys.
+    // One side has no telephone events, so in-band DTMF detection runs on its audio.
     let mut machine = Phone::open(&engine, 1, local(2));
     let media = LegMedia {
         keys: DtmfTransport::Tones,
@@ -121,7 +121,7 @@ fn fax_as_sound_passes_untouched() {
     engine.bridge(machine.leg, carrier.leg).expect("bridges");
     let mut noise = 1_u32;
     for _ in 0..100 {
-        // The signal of a modem fills the whole band, like noise.
+        // A modem signal fills the whole band, like noise.
         let sound: Vec<u8> = std::iter::repeat_with(|| {
             noise = noise.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
             (noise >> 24) as u8

@@ -13,7 +13,7 @@ const FILES: [(&str, &[u8]); 4] = [
     ("opus", include_bytes!("../sounds/tone.opus")),
 ];
 
-/// The part that the tone has of a sound.
+/// The 500 Hz tone's fraction of a signal's power.
 fn share(sound: &[i16]) -> f64 {
     let (mut re, mut im, mut all) = (0.0, 0.0, 1.0);
     for (n, sample) in sound.iter().enumerate() {
@@ -71,7 +71,7 @@ fn music_is_repeated_without_a_gap() {
     for (name, bytes) in FILES {
         let clip = Clip::from_file(bytes).expect(name);
         let (begin, end) = (&clip.pcm()[..160], &clip.pcm()[clip.pcm().len() - 160..]);
-        // Silence of an encoder would stand between the two, and one would not go on with the other.
+        // Encoder padding would break the tone's continuity at the loop point.
         let share = share(&[end, begin].concat());
         assert!(share > 0.85, "{name}: {share}");
     }

@@ -1,6 +1,7 @@
-//! The kernel relay: phones cannot tell it from the worker, and it sends nothing that the worker would not.
+//! The kernel relay must be indistinguishable from the worker, and send nothing that the worker would not.
 //!
-//! Each test has a network of its own, and is left out where it may not have one or may not load the program.
+//! Each test runs in its own network namespace, and is skipped without the privileges to create one or load the
+//! program.
 
 use std::net::{IpAddr, SocketAddr};
 use std::process::Command;
@@ -14,7 +15,7 @@ use strowger_media::{
     Codec, DtmfTransport, Engine, EngineConfig, Event, EventReceiver, LegMedia, PlayToken, Tone, limits,
 };
 
-/// The engine gets no more than these. The kernel judges a program more strictly then.
+/// The engine gets only these capabilities, under which the verifier is stricter.
 const OF_SERVICE: CapabilitySet = CapabilitySet::NET_ADMIN.union(CapabilitySet::BPF);
 
 struct Talk {
@@ -43,7 +44,7 @@ impl Talk {
         let (engine, events) = Engine::start(config).expect("starts");
         set_capabilities(None, all).expect("they are still permitted");
         let mut a = Phone::join(&engine, 1, local(2), Codec::Pcmu);
-        // Both numbers wrap after a hundred packets.
+        // Sequence number and timestamp wrap after a hundred packets.
         (a.sequence, a.timestamp) = (u16::MAX - 100, u32::MAX - 16_000);
         let b = Phone::join(&engine, 2, local(3), Codec::Pcmu);
         engine.bridge(a.leg, b.leg).expect("bridges");
@@ -51,7 +52,7 @@ impl Talk {
         Some(Self { engine, events, a, b, last })
     }
 
-    /// A talk that the kernel relays in both directions.
+    /// A call that is offloaded in both directions.
     fn in_kernel() -> Option<Self> {
         let mut talk = Self::begin()?;
         talk.until_in_kernel();
@@ -70,7 +71,7 @@ impl Talk {
         }
     }
 
-    /// Each phone sends a packet, and the other one receives it. Those to `b` are one stream without a gap.
+    /// Sends one packet each way, and checks that the stream to `b` has no gap.
     fn exchange(&mut self) {
         let byte = self.a.sequence as u8;
         self.a.talk(Codec::Pcmu, byte);
@@ -81,7 +82,7 @@ impl Talk {
         assert_eq!((packet.source, packet.payload), (self.a.to, vec![!byte; 160]));
     }
 
-    /// The next packet that `b` receives. It stands so many places behind the last one.
+    /// The next packet at `b`, which must be `step_count` sequence numbers after the last.
     fn follows(&mut self, places: u16) -> Rtp {
         let packet = self.b.listen();
         assert_eq!(packet.source, self.b.to);
@@ -94,7 +95,7 @@ impl Talk {
         packet
     }
 
-    /// The count, once the worker has done all that it was told and has published its figures.
+    /// Packets relayed by the kernel, once the worker has executed all commands and published its totals.
     fn packets_in_kernel(&self) -> u64 {
         for _ in 0..3 {
             self.engine.stats(self.a.leg).expect("open");
@@ -102,7 +103,7 @@ impl Talk {
         self.engine.totals().packets_in_kernel
     }
 
-    /// Sends the next packet of `a` with a checksum of our own making, as it would come from another machine.
+    /// Sends the next packet of `a` with a hand-computed UDP checksum, as if from another host.
     fn send_with_checksum(&mut self, byte: u8, change: fn(u16) -> u16) {
         self.a.sequence = self.a.sequence.wrapping_add(1);
         self.a.timestamp = self.a.timestamp.wrapping_add(160);
@@ -138,7 +139,7 @@ fn stream_and_figures_are_the_same_as_with_the_worker() {
     let Some(mut talk) = Talk::in_kernel() else {
         return;
     };
-    // Several times as many as the kernel may send without the worker.
+    // Several times the kernel's lead.
     let before = talk.packets_in_kernel();
     let received = talk.engine.stats(talk.a.leg).expect("open").packets_received;
     for _ in 0..200 {
@@ -315,7 +316,7 @@ fn checksums_stay_right_absent_or_wrong() {
         return;
     };
     let [right, absent, wrong]: [fn(u16) -> u16; 3] = [|sum| sum, |_| 0, |sum| if sum == 7 { 8 } else { 7 }];
-    // A busy machine may close the lane between two packets. Then the worker has relayed some, and it is tried again.
+    // On a busy machine the entry may close between two packets, so that the worker relays some; then retry.
     let began = Instant::now();
     loop {
         assert!(began.elapsed() < PATIENCE, "the kernel never relayed all");
@@ -337,7 +338,7 @@ fn new_rule_of_the_firewall_holds_after_the_check() {
     let Some(mut talk) = Talk::in_kernel() else {
         return;
     };
-    // One packet is stopped on its way in, and one on its way out.
+    // Drop one direction on input and the other on output.
     let rules = [("input", "dport"), ("output", "sport")].map(|(hook, port)| {
         let ours = talk.a.to.port();
         format!("chain {hook} {{ type filter hook {hook} priority 0; udp {port} {ours} drop; }};")

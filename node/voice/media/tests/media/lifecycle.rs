@@ -1,4 +1,4 @@
-//! Opening and closing legs: clear errors, and every port is given back.
+//! Opening and closing legs: errors are specific, and no port leaks.
 
 mod hostile;
 
@@ -60,7 +60,7 @@ fn a_full_pool_says_so_and_a_closed_port_comes_again_last() {
     closed(&events, LegKey(2));
     engine.close(LegKey(1)).expect("closes");
     closed(&events, LegKey(1));
-    // The search continues behind the last port given.
+    // The search continues after the last allocated port.
     assert_eq!(engine.open(LegKey(6), local(2)).expect("free").rtp_port, ports[0]);
     assert_eq!(engine.open(LegKey(7), local(2)).expect("free").rtp_port, ports[1]);
     engine.stop();
@@ -191,7 +191,7 @@ fn run(engine: &Engine, open: &mut HashSet<u128>, step: &Step) -> Result<(), Tes
             match engine.open(LegKey(leg), local(2)) {
                 Ok(_) => prop_assert!(fresh),
                 Err(OpenError::AlreadyOpen(_)) => prop_assert!(!fresh),
-                // Ports of closed legs come back a moment later.
+                // Ports of closed legs are freed asynchronously.
                 Err(OpenError::PortsExhausted { .. }) => {
                     prop_assert!(fresh);
                     open.remove(&leg);

@@ -1,5 +1,4 @@
-//! Conferences, listening in and whispering. Each phone sends a tone of its own, and the sound that
-//! a phone receives is judged by its frequencies.
+//! Conferences, monitoring and whisper. Each phone sends its own tone, and received audio is checked by frequency.
 
 use std::time::Duration;
 
@@ -12,7 +11,7 @@ fn three_phones(engine: &Engine) -> Vec<Phone> {
     (1..=3).map(join).collect()
 }
 
-/// The sound that a phone has received and not yet taken.
+/// Drains and decodes the audio that a phone has received.
 fn take(phone: &Phone) -> Vec<i16> {
     let mut sound = Vec::new();
     while let Some(packet) = phone.listen_for(Duration::from_millis(1)) {
@@ -24,7 +23,7 @@ fn take(phone: &Phone) -> Vec<i16> {
     sound
 }
 
-/// Waits until commands are carried out and the sound before them has ended, and forgets it.
+/// Waits for commands to apply, and discards the audio from before them.
 fn settle(engine: &Engine, phones: &[Phone]) {
     for phone in phones {
         engine.stats(phone.leg).expect("open");
@@ -69,7 +68,7 @@ fn caller_receives_nothing_of_a_whisper() {
     engine.mix(agent, &[caller, supervisor]).expect("mixes");
     engine.mix(supervisor, &[caller, agent]).expect("mixes");
     talk(&mut phones, 50);
-    // A key is reported, and no phone gets its packet.
+    // DTMF is reported, but not forwarded.
     phones[0].raw(101, &[5, 0x8a, 1, 64]);
     let key = event(&events, |event| match event {
         Event::Digit { leg, digit, .. } if *leg == caller => Some(digit.as_char()),
@@ -87,7 +86,7 @@ fn supervisor_listens_to_a_bridge_and_joins_it() {
     let mut phones = three_phones(&engine);
     let [caller, agent, supervisor] = [0, 1, 2].map(|n| phones[n].leg);
     engine.mix(supervisor, &[caller, agent]).expect("mixes");
-    // One of the two moves to the worker of the other, and is still a source.
+    // Bridging moves one leg to the other's worker; it must remain a mix source.
     engine.bridge(caller, agent).expect("bridges");
     talk(&mut phones, 50);
     assert_received(&phones[0], &[900]);

@@ -1,5 +1,4 @@
-//! Phones with Opus (RFC 7587). They use all 48,000 samples a second that it can have, and are judged
-//! by the tones they receive.
+//! Opus endpoints (RFC 7587) at the full 48 kHz, checked by the tones they receive.
 
 use std::f64::consts::TAU;
 use std::time::{Duration, Instant};
@@ -8,15 +7,15 @@ use crate::common::{Phone, engine, event, local};
 use opus::{Application, Bitrate, Channels};
 use strowger_media::{Clip, Codec, Digit, Event, Law, RecordingChunk, Tone};
 
-/// Packets of 20 ms that are sent or judged.
+/// Number of 20 ms packets sent or checked.
 const PACKETS: usize = 50;
-/// Steps that the clock of Opus makes meanwhile, and samples that a phone has.
+/// RTP ticks and samples per packet.
 const STEPS: u32 = 960;
 const SAMPLES: usize = 960;
-/// The payload type that we ask for.
+/// The payload type in our SDP.
 const OPUS: u8 = 107;
 
-/// Packets with a tone, as a phone encodes it.
+/// A tone encoded as Opus packets.
 fn packets(hz: f64) -> Vec<Vec<u8>> {
     let encoder = opus::Encoder::new(48_000, Channels::Mono, Application::Voip);
     let mut encoder = encoder.expect("memory");
@@ -38,20 +37,20 @@ fn narrow(hz: f64) -> Vec<Vec<u8>> {
     packets.map(<[u8]>::to_vec).collect()
 }
 
-/// Sends the next packet of a phone with Opus.
+/// Sends the next Opus packet.
 fn say(phone: &mut Phone, packet: &[u8]) {
     skip(phone);
     phone.raw(OPUS, packet);
 }
 
-/// A packet of a phone with Opus is lost.
+/// Advances the stream by one packet, as if it were lost.
 fn skip(phone: &mut Phone) {
     phone.sequence = phone.sequence.wrapping_add(1);
     phone.timestamp = phone.timestamp.wrapping_add(STEPS);
 }
 
-/// The part that a frequency has of frames of 20 ms. They are measured one by one, so that a sample
-/// more or less between them changes nothing.
+/// The fraction of the power at one frequency. Frames of 20 ms are measured separately, so a sample slip between them
+/// has no effect.
 fn share(sound: &[i16], hz: f64, rate: usize) -> f64 {
     let length = rate / 50;
     let (mut found, mut all) = (0.0, 1.0);
@@ -68,7 +67,7 @@ fn share(sound: &[i16], hz: f64, rate: usize) -> f64 {
     found / all
 }
 
-/// The part of a tone in the next packets that a phone with Opus receives.
+/// A tone's fraction of the power in the next Opus packets received.
 fn heard(phone: &Phone, hz: f64) -> f64 {
     let mut decoder = opus::Decoder::new(48_000, Channels::Mono).expect("memory");
     let (mut sound, mut last) = (Vec::new(), None);
@@ -127,7 +126,7 @@ fn tones_pass_between_opus_and_g711_over_a_loss() {
             continue;
         }
         say(&mut full, packet);
-        // The packet behind the lost one brings both.
+        // The packet after the lost one yields both, through FEC.
         let count = if n == 21 { 2 } else { 1 };
         received.extend(std::iter::from_fn(|| Some(plain.listen())).take(count));
     }
@@ -171,7 +170,7 @@ fn music_and_mixes_work_with_opus() {
         say(&mut full, &packet);
     }
     let received = std::iter::from_fn(|| Some(plain.listen())).take(PACKETS / 2);
-    // The first packets have the silence before the sound.
+    // Skip the initial silence.
     let bytes = received.skip(10).flat_map(|packet| packet.payload);
     let sound: Vec<i16> = bytes.map(RecordingChunk::decode_sample).collect();
     let share_of_voice = share(&sound, 700.0, 8_000);
@@ -184,7 +183,7 @@ fn keys_keep_their_length_between_two_clock_rates() {
     let mut full = Phone::join(&engine, 1, local(2), Codec::Opus);
     let plain = Phone::join(&engine, 2, local(2), Codec::Pcma);
     engine.bridge(full.leg, plain.leg).expect("bridges");
-    // The key 5 for 160 ms: 7,680 steps at 48,000 a second, 1,280 at 8,000.
+    // Digit 5 for 160 ms: 7,680 ticks at 48 kHz, 1,280 at 8 kHz.
     skip(&mut full);
     full.raw(101, &[5, 0x8a, 30, 0]);
     let pressed = event(&events, |event| match event {

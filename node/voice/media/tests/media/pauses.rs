@@ -1,4 +1,4 @@
-//! Phones that send nothing while nobody speaks: comfort noise fills their pauses. All happens on simulated time.
+//! Comfort noise for phones that suppress silence, on virtual time.
 
 use std::time::{Duration, Instant};
 
@@ -9,7 +9,7 @@ use strowger_media::{Codec, EngineConfig, Event, LegKey, RecordingChunk, Recordi
 const SPEECH: u8 = 0x10;
 const KEY: RecordingKey = RecordingKey(1);
 
-/// An exchange, and the packets that it has been sent.
+/// A simulated engine, and the count of packets sent to it.
 struct Line {
     exchange: SimulatedEngine,
     now: Instant,
@@ -30,7 +30,7 @@ impl Line {
         }
     }
 
-    /// A phone sends a packet, and the exchange takes it.
+    /// Sends a packet and runs the engine until it is received.
     fn send(&mut self, phone: &mut Phone, payload_type: u8, payload: &[u8]) {
         phone.sequence = phone.sequence.wrapping_add(1);
         phone.raw(payload_type, payload);
@@ -42,7 +42,7 @@ impl Line {
         }
     }
 
-    /// Somebody speaks at a phone for 200 ms.
+    /// Sends 200 ms of speech.
     fn speak(&mut self, phone: &mut Phone) {
         for _ in 0..10 {
             self.send(phone, 0, &[SPEECH; 160]);
@@ -57,7 +57,7 @@ impl Line {
         phone.timestamp = phone.timestamp.wrapping_add(ms * 8);
     }
 
-    /// True if this far end was missed since the last question.
+    /// True if `AudioMissing` was emitted for this leg since the last call.
     fn misses(&self, wanted: LegKey) -> bool {
         let events = std::iter::from_fn(|| self.exchange.events.try_recv());
         let missing = events.filter(|event| matches!(event, Event::AudioMissing { leg, .. } if *leg == wanted));
@@ -65,8 +65,8 @@ impl Line {
     }
 }
 
-/// The size of the sound in the last half a second of what a phone was sent, and how many packets were no speech.
-/// None is missing.
+/// The RMS level of the last half second that a phone received, and the number of non-speech packets. Asserts that none
+/// is missing.
 fn heard(phone: &Phone) -> (f64, usize) {
     let packets = std::iter::from_fn(|| phone.listen_for(Duration::from_millis(1)));
     let packets: Vec<_> = packets.collect();
@@ -80,7 +80,7 @@ fn heard(phone: &Phone) -> (f64, usize) {
     (size(&sound), noise.count())
 }
 
-/// The root of the mean square of samples in A-law.
+/// The RMS level of A-law samples.
 fn size(sound: &[u8]) -> f64 {
     let squares = sound.iter().map(|byte| f64::from(RecordingChunk::decode_sample(*byte)).powi(2));
     (squares.sum::<f64>() / sound.len() as f64).sqrt()
@@ -99,14 +99,14 @@ fn pauses_of_a_phone_are_heard_as_noise() {
     let recorder = &line.exchange.recorder;
     recorder.record(KEY, 0, channels).expect("records");
 
-    // Nobody knows yet that the phone makes pauses: its sound is missing.
+    // DTX is not detected yet, so the pause counts as missing audio.
     line.speak(&mut caller);
     line.pause(&mut caller, 2_200);
     assert!(line.misses(caller.leg));
     assert_eq!(heard(&agent).1, 0);
     assert!(heard(&supervisor).0 < 10.0);
 
-    // It stops again without a word, and a soft noise follows soon.
+    // It stops again without a comfort noise packet, and soft default noise follows.
     line.speak(&mut caller);
     line.pause(&mut caller, 1_000);
     let (soft, packets) = heard(&agent);
@@ -114,14 +114,14 @@ fn pauses_of_a_phone_are_heard_as_noise() {
     assert!((43..=48).contains(&packets), "{packets} packets of noise");
     let (soft, _) = heard(&supervisor);
     assert!((12.0..25.0).contains(&soft), "{soft}");
-    // A phone that has died stops in the same way, so it is missed as soon as any other.
+    // A dead phone stops the same way, so the normal timeout applies.
     line.pause(&mut caller, 1_200);
     assert!(line.misses(caller.leg));
     for phone in [&agent, &supervisor] {
         heard(phone);
     }
 
-    // It says how its background sounds (−45 dBov), and nobody misses it.
+    // After a comfort noise packet (−45 dBov), the pause is not reported as missing audio.
     line.speak(&mut caller);
     line.send(&mut caller, 13, &[45]);
     line.pause(&mut caller, 2_200);
@@ -138,7 +138,7 @@ fn pauses_of_a_phone_are_heard_as_noise() {
     let own: Vec<u8> = last.sound.into_iter().step_by(2).collect();
     assert!((150.0..210.0).contains(&size(&own)), "{}", size(&own));
 
-    // The next word follows the noise without a gap.
+    // Speech follows the noise without a gap.
     line.pause(&mut caller, 40);
     line.speak(&mut caller);
     assert!((1..=3).contains(&heard(&agent).1));

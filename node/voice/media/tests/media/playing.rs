@@ -1,4 +1,4 @@
-//! Clips, music and tones as a phone hears them, and the relay while they are played.
+//! Playback of clips, music and tones, and its interaction with the relay.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -153,7 +153,7 @@ fn late_frames_keep_the_timestamps_of_their_time() {
     let start = Instant::now();
     let mut exchange = SimulatedEngine::new(config, start).expect("starts");
     let a = Phone::join(&exchange.engine, 1, local(2), Codec::Pcma);
-    // Each second a clip of two frames begins. The worker sends them so many ms after the command.
+    // A two-frame clip starts every second. The worker runs `late_ms` after the command.
     let mut first = None;
     for (second, late_ms) in (0_u32..).zip([25, 90, 25, 70, 25]) {
         let begins = start + Duration::from_secs(second.into());
@@ -198,7 +198,7 @@ fn playing_waits_until_the_leg_is_configured() {
 #[test]
 fn sender_reports_go_to_the_next_port_and_name_our_source() {
     let (engine, _events) = engine(30_250..=30_259, 1);
-    // A phone with an even port and its RTCP port beside it.
+    // A phone with an even/odd port pair.
     let (rtp, rtcp) = (0..800)
         .find_map(|n| {
             let port = 31_000 + 2 * n;
@@ -249,7 +249,7 @@ fn phone_that_moved_is_sent_nothing_while_in_doubt() {
     silence(&a);
     while b.listen_for(Duration::from_millis(1)).is_some() {}
     b.listen();
-    // The phone is back with its next packet. After sending steadily it moves away once more.
+    // The phone's next packet restores sending. After sending steadily, it moves away again.
     for _ in 0..60 {
         a.talk(Codec::Pcmu, 2);
     }

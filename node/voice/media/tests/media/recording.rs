@@ -1,5 +1,4 @@
-//! Recordings of legs. Each phone sends a tone of its own, and each channel is judged by its
-//! frequencies.
+//! Call recording. Each phone sends its own tone, and each channel is checked by frequency.
 
 use std::time::Duration;
 
@@ -8,7 +7,7 @@ use strowger_media::{Codec, PASSAGE_BYTES, Recorder, RecordingChunk, RecordingKe
 
 const KEY: RecordingKey = RecordingKey(77);
 
-/// The samples of a channel in the middle of a passage.
+/// The middle half of one channel of a chunk.
 fn channel(passage: &RecordingChunk, number: usize) -> Vec<i16> {
     let all = passage.sound.iter().skip(number).step_by(2);
     let all: Vec<i16> = all.map(|byte| RecordingChunk::decode_sample(*byte)).collect();
@@ -42,9 +41,9 @@ fn bridged_pair_is_recorded_and_stays_on_the_relay() {
     assert_eq!(first.sound.len(), PASSAGE_BYTES);
     assert_has(&first, 0, &[500]);
     assert_has(&first, 1, &[900]);
-    // The relay passes on each packet as it came.
+    // The relay still forwards packets unchanged.
     assert_eq!(phones[0].listen().payload.len(), 160);
-    // Somebody joins, and the caller leaves.
+    // A third party joins, and the caller leaves.
     recorder.record(KEY, 0, [&[], &[agent, third]]).expect("goes on");
     talk(&mut phones, 85);
     let second = passages.recv_timeout(PATIENCE).expect("the next one");
@@ -57,7 +56,7 @@ fn bridged_pair_is_recorded_and_stays_on_the_relay() {
     assert_has(&rest, 1, &[900, 1_300]);
     assert!(channel(&rest, 0).iter().all(|sample| sample.abs() < 16));
     assert_eq!(recorder.dropped(), 0);
-    // Nothing runs any more, and a leg that is gone is silent.
+    // A closed leg is recorded as silence.
     engine.close(agent).expect("closes");
     recorder.record(KEY, 0, [&[agent], &[]]).expect("records");
     recorder.stop(KEY);

@@ -1,5 +1,5 @@
-//! Two phones and the relay between them: both ways, hidden addresses, transcoding, hold,
-//! digits, pinning, over one worker and over two.
+//! The relay between two phones: both directions, address hiding, transcoding, hold, DTMF and latching, on one worker
+//! and on two.
 
 use std::time::{Duration, Instant};
 
@@ -151,8 +151,7 @@ fn digits_pass_with_their_payload_type_and_are_reported_once() {
         Event::Closed { .. } => Some(()),
         _ => None,
     });
-    // The same again, and now the events are collected: another phone presses two keys, and all
-    // end packets of the first press are lost.
+    // Another phone sends two digits, and all end packets of the first are lost.
     let mut c = Phone::join(&engine, 3, local(2), Codec::Pcmu);
     c.raw(101, &[5, 0x0a, 0, 160]);
     c.sequence = c.sequence.wrapping_add(2);
@@ -262,7 +261,7 @@ fn source_is_learnt_by_five_packets_and_strangers_dropped() {
     a.wait_until_received(&engine, 3);
     while engine.stats(a.leg).expect("open").foreign_dropped < 10 {}
     assert_eq!(engine.totals().panics, 0);
-    // After a new remote the source is learnt again.
+    // A new remote restarts latching.
     engine.configure(a.leg, stranger.media(Codec::Pcmu)).expect("configures");
     engine.stats(a.leg).expect("carried out");
     stranger.talk(Codec::Pcmu, 9);
@@ -342,7 +341,7 @@ fn keys_reach_each_side_under_its_own_number() {
         engine.configure(phone.leg, media).expect("configures");
     }
     engine.bridge(caller.leg, called.leg).expect("bridges");
-    // The called phone sends with the payload type we asked for, or with its own.
+    // The callee may send with our payload type or with its own.
     for (from, number, to, wanted) in
         [(&caller, 96, &called, 97), (&called, 101, &caller, 96), (&called, 97, &caller, 96)]
     {
@@ -373,7 +372,7 @@ fn third_host_neither_hears_nor_is_heard() {
     let victim = Phone::open(&engine, 1, local(2));
     let mut other = Phone::join(&engine, 2, local(2), Codec::Pcmu);
     engine.bridge(victim.leg, other.leg).expect("bridges");
-    // The phone signals from another host than its SDP names.
+    // The phone signals from a different host than its SDP advertises.
     let media = LegMedia { signalling: Some(local(77)), reach: AllowedHosts::Signalling, ..victim.media(Codec::Pcmu) };
     engine.configure(victim.leg, media).expect("configures");
     let mut stranger = Phone::from_host(local(66), victim.leg, victim.to);
@@ -401,7 +400,7 @@ fn host_that_was_only_named_gets_little_however_often() {
     let named = LegMedia { signalling: Some(local(77)), reach: AllowedHosts::Claimed, ..victim.media(Codec::Pcmu) };
     let own = LegMedia { remote: Some((local(77), 4_000).into()), ..named };
     for round in 1..=5 {
-        // The phone names its own host and then the other one again.
+        // The SDP alternates between the signalling host and the victim.
         for media in [own, named] {
             engine.configure(victim.leg, media).expect("configures");
         }
@@ -421,7 +420,7 @@ fn silence_and_figures_are_told_by_themselves() {
     engine.hold_music(a.leg, Tone::Dial.clip()).expect("plays");
     let ours = a.listen().ssrc;
     a.talk(Codec::Pcmu, 1);
-    // A receiver report: of our packets up to number 70,000 three did not arrive.
+    // A receiver report: highest sequence number 70,000, three packets lost.
     let mut report = vec![0x81, 201, 0, 7];
     for word in [a.ssrc, ours, 3, 70_000, 16, 0, 0] {
         report.extend(word.to_be_bytes());

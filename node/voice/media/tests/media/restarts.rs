@@ -28,7 +28,7 @@ impl Bridge {
         Self { simulated, now, sender, listener }
     }
 
-    /// Sends a packet, and lets 20 ms pass.
+    /// Sends a packet and advances time by 20 ms.
     fn send(&mut self, second_byte: u8, payload: &[u8]) {
         let before = self.simulated.engine.totals().packets_received;
         self.jump(1, 0);
@@ -74,7 +74,7 @@ fn audio_resumes_after_any_restart() {
                 bridge.talk(SILENCE, 30);
                 bridge.jump(packets, samples);
                 bridge.talk(LOUD, 30);
-                // A phone plays only packets that advance in both numbers.
+                // A phone plays only packets whose sequence number and timestamp both advance.
                 let mut played = bridge.received();
                 played.dedup_by(|next, last| {
                     (next.sequence.wrapping_sub(last.sequence) as i16) <= 0
@@ -139,7 +139,7 @@ fn each_digit_is_reported_and_relayed_once() {
                 _ => None,
             });
             assert_eq!(reported.collect::<String>(), "25520#", "{name}, {marker}");
-            // A strict receiver tells digits apart by a rising timestamp alone.
+            // A strict receiver distinguishes digits only by an increasing timestamp.
             let mut relayed = bridge.received();
             relayed.retain(|packet| packet.payload_type == EVENT);
             relayed.dedup_by(|next, last| (next.timestamp.wrapping_sub(last.timestamp) as i32) <= 0);

@@ -1,6 +1,5 @@
-//! Sound judged as sound: tones and announcements pass through the relay, between codecs, through
-//! the mixer and into a recording, and what arrives is measured. Phones and engine are on simulated
-//! time.
+//! End-to-end audio quality: tones and speech pass through the relay, transcoding, the mixer and the recorder, and the
+//! output is measured. Phones and engine run on virtual time.
 
 mod hall;
 mod measure;

@@ -1,4 +1,4 @@
-//! Phones with encrypted sound. Behind their sockets all is as with other phones.
+//! SRTP phones, which otherwise behave like any other.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -15,12 +15,11 @@ fn key(suite: Suite, byte: u8) -> MasterKey {
     MasterKey::new(suite, &vec![byte; suite.key_bytes()]).expect("its length")
 }
 
-/// The keys of a leg, as the engine has them.
+/// A leg's keys, from the engine's side.
 pub fn keys(suite: Suite, byte: u8) -> SrtpKeys {
     SrtpKeys { ours: key(suite, byte), theirs: key(suite, byte + 100), mki: 0 }
 }
 
-/// A phone that encrypts.
 struct Secure {
     phone: Phone,
     outbound: SrtpSender,
@@ -35,7 +34,7 @@ impl Secure {
         Self { phone, outbound: SrtpSender::new(&keys.theirs), inbound: SrtpReceiver::new(&keys.ours, 0) }
     }
 
-    /// The next 20 ms of sound, as they go over the wire.
+    /// The next 20 ms of audio as an SRTP packet.
     fn packet(&mut self, sound: &[u8]) -> Vec<u8> {
         let phone = &mut self.phone;
         phone.sequence = phone.sequence.wrapping_add(1);
@@ -57,7 +56,7 @@ impl Secure {
         self.phone.bytes(&packet);
     }
 
-    /// The next packet as it comes, and what is in it.
+    /// The next packet as received, and its decrypted payload.
     fn listen(&mut self, wait: Duration) -> Option<(Vec<u8>, Vec<u8>)> {
         let socket = &self.phone.socket;
         socket.set_read_timeout(Some(wait)).expect("sets");
@@ -69,7 +68,7 @@ impl Secure {
         Some((wire, bytes[12..length].to_vec()))
     }
 
-    /// All sound that has come and was not taken yet.
+    /// Drains and decodes the received audio.
     fn heard(&mut self) -> Vec<i16> {
         let mut sound = Vec::new();
         while let Some((_, payload)) = self.listen(Duration::from_millis(1)) {
@@ -89,7 +88,7 @@ fn has(sound: &[i16], wanted: &[u16]) -> bool {
     TONES.iter().all(fits)
 }
 
-/// Stream and sequence number of a packet on the wire.
+/// A packet's SSRC and sequence number.
 fn place(wire: &[u8]) -> ([u8; 4], [u8; 2]) {
     let ssrc = [wire[8], wire[9], wire[10], wire[11]];
     (ssrc, [wire[2], wire[3]])
@@ -103,7 +102,7 @@ fn encrypted_and_plain_phones_hear_each_other() {
         let mut plain = Phone::join(&engine, u128::from(number) + 1, local(2), Codec::Pcmu);
         let leg = secure.phone.leg;
         engine.bridge(leg, plain.leg).expect("bridges");
-        // The sequence numbers begin anew after the fifth packet.
+        // The sequence number wraps after the fifth packet.
         for byte in 1..=10 {
             secure.talk(&[byte; 160]);
             assert_eq!(plain.listen().payload, [byte; 160], "{suite:?}");
@@ -114,7 +113,7 @@ fn encrypted_and_plain_phones_hear_each_other() {
             assert_eq!(payload, [byte; 160], "{suite:?}");
             assert!(!wire.windows(8).any(|part| part == [byte; 8]));
             if byte == 10 {
-                // The phone reports on the port of the sound that none of our packets was lost.
+                // The phone reports zero loss, on the RTP port.
                 let mut report = vec![0x81, 201, 0, 7, 0, 0, 0xab, 0xcd];
                 report.extend(&wire[8..12]);
                 report.resize(32 + 20, 0);
@@ -173,7 +172,7 @@ fn no_keystream_is_used_twice() {
     let changed = SrtpKeys { theirs: key(Suite::Counter80, 77), ..own };
     let mut used = BTreeSet::new();
     let mut streams = BTreeSet::new();
-    // The first machine, the one that takes over, and that again after a restart.
+    // The original node, the failover node, and that node after a restart.
     for ports in [30_630..=30_635, 30_636..=30_641, 30_642..=30_647] {
         let (engine, _events) = engine(ports, 1);
         let mut secure = Secure::join(&engine, 1, Suite::Counter80);
@@ -183,7 +182,7 @@ fn no_keystream_is_used_twice() {
         let media = secure.phone.media(Codec::Pcmu);
         let held = LegMedia { receive: false, ..media };
         let (mut sent, mut is_same_stream) = (0, false);
-        // As joined, on hold, with a new key of the phone, and behind a time without encryption.
+        // Initially, on hold, after the phone rekeys, and after a period without encryption.
         for (media, keys) in
             [(media, Some(own)), (held, Some(own)), (media, Some(changed)), (media, None), (media, Some(own))]
         {
@@ -196,14 +195,14 @@ fn no_keystream_is_used_twice() {
                 continue;
             }
             if std::mem::replace(&mut is_same_stream, true) {
-                // The last number from before the change must stay used.
+                // The last index before the change must stay used.
                 plain.raw(0, &[99; 160]);
                 sent += 1;
             }
             sent += 10;
             for byte in 1..=5 {
                 plain.talk(Codec::Pcmu, byte);
-                // The same number with another sound: a lost packet was repaired, and comes late.
+                // The same sequence number with another payload, as when a packet recovered by FEC arrives late.
                 plain.raw(0, &[99; 160]);
                 let (wire, payload) = secure.listen(PATIENCE).expect("a packet");
                 assert_eq!(payload, [byte; 160]);

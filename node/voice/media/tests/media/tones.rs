@@ -1,9 +1,9 @@
-//! A line whose far end sends and takes keys as tones within the audio.
+//! In-band DTMF, and digits that must not reach the bridged peer.
 
 use crate::common::{Phone, Rtp, engine, event, local};
 use strowger_media::{Codec, Digit, DtmfTransport, Event, LegMedia};
 
-/// Sends back what a phone has heard.
+/// Echoes received packets back.
 fn repeat(phone: &mut Phone, sound: &[Rtp]) {
     for packet in sound {
         phone.sequence = phone.sequence.wrapping_add(1);
@@ -27,7 +27,7 @@ fn key_sent_as_a_tone_is_heard_when_it_comes_back() {
     engine.bridge(line.leg, phone.leg).expect("bridges");
     let star = Digit::from_char('*').expect("a key");
     engine.send_digit(line.leg, star, 100).expect("sends");
-    // Five packets with the tone, and three with the pause behind it.
+    // Five packets of tone, then three of pause.
     let sound: Vec<Rtp> = (0..8).map(|_| line.listen()).collect();
     assert!(sound.iter().all(|packet| packet.payload_type == 8));
     let is_silent = |packet: &Rtp| packet.payload.iter().all(|byte| *byte == 0xd5);
@@ -40,7 +40,7 @@ fn key_sent_as_a_tone_is_heard_when_it_comes_back() {
         _ => None,
     });
     assert_eq!(heard, star);
-    // The phone gets keys as events, so it must not hear the tone as well.
+    // The phone uses telephone events, so it must not also receive the tone.
     assert!(sound.iter().all(|_| is_silent(&phone.listen())));
 
     let without_events = LegMedia { dtmf_payload_type: None, ..phone.media(Codec::Pcma) };
@@ -50,7 +50,7 @@ fn key_sent_as_a_tone_is_heard_when_it_comes_back() {
     assert_eq!(phone.listen().payload, sound[0].payload);
 }
 
-/// Some phones send a key as an event and as a tone at once.
+/// Some phones send a digit as an event and in-band at the same time.
 #[test]
 fn tone_beside_an_event_does_not_reach_the_other_party() {
     let (engine, _events) = engine(30_380..=30_389, 1);
@@ -72,7 +72,7 @@ fn tone_beside_an_event_does_not_reach_the_other_party() {
     assert_eq!(first_bytes, [(101, 5), (8, 0xd5), (101, 5), (8, 8)]);
 }
 
-/// The end of a key is sent three times, and the exchange acts on the first.
+/// The end packet is sent three times, and the PBX acts on the first.
 #[test]
 fn last_key_of_a_number_does_not_reach_the_party_taken_back() {
     let (engine, events) = engine(30_680..=30_689, 1);

@@ -1,5 +1,4 @@
-//! Phones with G.722. They have another implementation of it than the engine, and are judged by the tones
-//! they receive.
+//! G.722 phones, which use an independent codec implementation and are checked by the tones they receive.
 
 use std::f64::consts::TAU;
 use std::time::{Duration, Instant};
@@ -10,10 +9,10 @@ use audio_codec::pcmu::{PcmuDecoder, PcmuEncoder};
 use audio_codec::{Decoder, Encoder};
 use strowger_media::{Codec, Recorder, RecordingChunk, RecordingKey, Tone};
 
-/// Packets of 20 ms that are sent or judged.
+/// Number of 20 ms packets sent or checked.
 const PACKETS: usize = 50;
 
-/// Packets with a tone, as a phone encodes it.
+/// A tone encoded as packets.
 fn packets(hz: f64, codec: Codec) -> Vec<Vec<u8>> {
     let (rate, mut encoder): (u32, Box<dyn Encoder>) = match codec {
         Codec::G722 => (16_000, Box::new(G722Encoder::new())),
@@ -32,7 +31,7 @@ fn packets(hz: f64, codec: Codec) -> Vec<Vec<u8>> {
     sound.chunks_exact(length).map(encode).collect()
 }
 
-/// Sends these packets at the pace of a phone.
+/// Sends these packets in real time.
 fn talk(phones: &mut [(&mut Phone, Vec<Vec<u8>>, Codec)]) {
     let start = Instant::now();
     for n in 0..PACKETS {
@@ -46,8 +45,8 @@ fn talk(phones: &mut [(&mut Phone, Vec<Vec<u8>>, Codec)]) {
     }
 }
 
-/// The part that a frequency has of the first second that a phone has received. Packets are
-/// measured one by one, so that a sample more or less between them changes nothing.
+/// The fraction of the power at one frequency in the first second received. Packets are measured separately, so a
+/// sample slip between them has no effect.
 fn heard(phone: &Phone, hz: f64, codec: Codec) -> f64 {
     let (rate, mut decoder): (u32, Box<dyn Decoder>) = match codec {
         Codec::G722 => (16_000, Box::new(G722Decoder::new())),

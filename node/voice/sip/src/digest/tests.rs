@@ -1,4 +1,4 @@
-//! Tables and claims about digest authentication.
+//! Test vectors and behaviour tests for digest authentication.
 
 use super::*;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 const PHONE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 7));
 const OTHER: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 8));
 
-/// The challenge of this verifier as a phone at [`PHONE`] sees it.
+/// The verifier's challenge as parsed by a phone at [`PHONE`].
 fn challenged(verifier: &Verifier, algorithm: Algorithm, now: SystemTime) -> ClientChallenge {
     let challenge = Challenge { realm: "demo.invalid".to_owned(), algorithms: vec![algorithm] };
     let values = challenge.header_values(verifier, PHONE, now, false);
@@ -55,7 +55,7 @@ fn the_example_of_rfc_7616_section_3_9_1() {
 
 #[test]
 fn the_corrected_example_of_rfc_7616_section_3_9_2() {
-    // Erratum 4897: the values in the RFC were made with another truncation of SHA-512.
+    // Erratum 4897: the RFC's values were computed with a different truncation of SHA-512.
     let answer = DigestResponse {
         user: "J\u{e4}s\u{f8}n Doe".to_owned(),
         realm: "api@example.org".to_owned(),
@@ -125,7 +125,7 @@ fn answer_is_valid_only_for_its_verifier_and_source() {
     assert_eq!(verdict_from(&here, &one, OTHER, now), DigestVerdict::Stale);
     let mapped = "::ffff:192.0.2.7".parse().expect("an address");
     assert_eq!(verdict_from(&here, &one, mapped, now), DigestVerdict::Good);
-    // Another node does not even judge a wrong password, so an attacker learns nothing there.
+    // Another node does not check the password at all, so it cannot be used as an oracle.
     let guess = answer(&here, Algorithm::Md5, "guess", now);
     assert_eq!(verdict(&elsewhere, &guess, now), DigestVerdict::Stale);
 }

@@ -1,4 +1,4 @@
-//! Settings of an endpoint.
+//! Endpoint configuration.
 
 use crate::limits;
 use crate::timer::Intervals;
@@ -10,26 +10,26 @@ pub struct EndpointConfig {
     /// Shared by the cluster; signs tags, Call-IDs and branches.
     pub token_key: [u8; 32],
     pub rate: RateLimits,
-    /// Largest number of connections. Each takes a descriptor of the process.
+    /// Maximum number of connections. Each uses a file descriptor.
     pub connections_max: usize,
-    /// Shown to peers that connect over TLS. Without it that is not served.
+    /// The TLS server certificate. Without it, TLS is disabled.
     pub certificate: Option<LocalCertResolver>,
     /// T1, T2 and T4; shortened in tests.
     pub intervals: Intervals,
     /// Server and User-Agent header.
     pub product: String,
-    /// If true, the 200 to a peer's BYE waits for [`Leg::confirm_end`](crate::leg::Leg::confirm_end), no longer than
-    /// [`BYE_HELD`](limits::BYE_HELD). If this node dies meanwhile, the peer gets no 200 and repeats
+    /// Defers the 200 to a peer's BYE until [`Leg::confirm_end`](crate::leg::Leg::confirm_end), for at most
+    /// [`BYE_DEFER_MAX`](limits::BYE_DEFER_MAX). If this node crashes meanwhile, the peer gets no 200 and retransmits
     /// its BYE to the leg's next owner.
     pub byes_wait: bool,
-    /// Memory for the messages of the last calls; 0 = they are not kept.
+    /// Memory budget for SIP traces of recent calls; 0 disables them.
     pub ladder_bytes: usize,
     /// Receives a copy of every message.
     pub hep: Option<HepCollector>,
 }
 
 impl EndpointConfig {
-    /// The usual settings under this key, without rate limit.
+    /// Defaults, with rate limiting disabled.
     #[must_use]
     pub fn new(token_key: [u8; 32]) -> Self {
         Self {

@@ -1,10 +1,10 @@
-//! Refuses new calls at a flooded socket, without parsing them whole.
+//! Fast-path rejection of new calls on a flooded socket, without a full parse.
 //!
-//! At ten times the load, nine of ten INVITEs are refused. To parse each and its ACK would take a third of the
-//! processor from the calls that are served. So only the few headers that a refusal repeats are looked at here. A
-//! message in any but the usual form is left to the parser.
+//! At tenfold overload, nine in ten INVITEs are rejected. Parsing each one and its ACK would take a third of the CPU
+//! away from the admitted calls, so this scans only the few headers that the response must echo. Anything unusual falls
+//! back to the full parser.
 //!
-//! Nothing is kept of a refused INVITE, not even for ladders.
+//! A rejected INVITE leaves no state, not even a trace.
 
 use std::fmt::Write as _;
 use std::net::SocketAddr;
@@ -18,20 +18,20 @@ use crate::stats::DropReason;
 use crate::transaction::TransactionKey;
 use crate::transport::{FloodBudget, Flow, TransportHandler};
 
-/// The To tag of these refusals. Their ACKs are known by it.
+/// The To tag of fast-path rejections, which identifies their ACKs.
 const TAG: &str = ";tag=overload";
 
-/// A longer request is unusual,
+/// Larger requests fall back to the full parser.
 const BYTES_MAX: usize = 4_096;
-/// and so is one that has passed more proxies.
+/// Requests with more Vias below the top one fall back to the full parser.
 const FURTHER_VIAS_MAX: usize = 8;
 
-/// Headers of a call that may have precedence, or goes on with an earlier request.
+/// Headers that mark a call that may have priority or continues an earlier request.
 const SPECIAL: [&str; 3] = ["Authorization", "Proxy-Authorization", "Replaces"];
 
 impl EndpointCore {
-    /// Refuses a new call that this node has no time for, or drops the ACK of such a refusal. False for any other
-    /// datagram, which is then handled as usual.
+    /// Rejects a new call under overload, or drops the ACK of such a rejection. Returns false for any other datagram,
+    /// which then takes the normal path.
     pub(super) fn shed_datagram(&self, raw: &[u8], flow: Flow, room: FloodBudget) -> bool {
         if raw.starts_with(b"ACK ") {
             return Head::read(raw).is_some_and(|head| head.to.ends_with(TAG));
@@ -40,6 +40,7 @@ impl EndpointCore {
         let refusal = invite.flatten().and_then(|head| {
             let via = TopVia::read(head.via, flow.remote).filter(|_| head.is_new())?;
             let is_known = self.table.is_known(&TransactionKey::for_invite(via.branch, via.sent_by)?);
+            // A retransmitted INVITE may belong to a call that is already admitted, here or on a failed node.
             let is_refused = !is_known
                 && !self.handler.is_failover_pending(head.call_id)
                 && self.handler.should_shed(&Uri::parse(head.uri)?, room);
@@ -57,7 +58,7 @@ impl EndpointCore {
     }
 }
 
-/// The parts of a request that its refusal needs.
+/// The parts of a request needed to reject it.
 #[derive(Default)]
 struct Head<'a> {
     uri: &'a str,
@@ -70,7 +71,7 @@ struct Head<'a> {
 }
 
 impl<'a> Head<'a> {
-    /// `None` for a request with a special header or in an unusual form.
+    /// `None` if the request has a bypass header or an unusual form.
     fn read(raw: &'a [u8]) -> Option<Self> {
         if raw.len() > BYTES_MAX {
             return None;
@@ -157,7 +158,7 @@ impl<'a> TopVia<'a> {
         let is_plain = !rest.bytes().any(|byte| matches!(byte, b' ' | b',' | b'"'));
         let all = params.split(';');
         let branch = all.clone().find_map(|one| one.strip_prefix("branch="))?;
-        // Each `rport` grows in the refusal, which goes to a third party if the source is forged.
+        // Each `rport` is expanded in the response, so duplicates would amplify traffic to a spoofed source.
         let goes_back = match all.filter(|one| *one == "rport").count() {
             0 => sent_by.parse() == Ok(source),
             count => count == 1,

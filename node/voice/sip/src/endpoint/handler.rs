@@ -1,4 +1,4 @@
-//! The daemon's side of the endpoint: the trait [`Handler`], and the requests handed to it.
+//! The endpoint's application interface: the [`Handler`] trait and the requests passed to it.
 
 use super::{EndpointCore, StartError, tagged_response};
 use crate::credentials::Credentials;
@@ -14,18 +14,17 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-/// Seconds after which somebody who was refused for now may try again: by chance, so that not all come back at
-/// once.
+/// A Retry-After value in seconds, jittered so that rejected clients do not all retry together.
 #[must_use]
 pub fn retry_after() -> String {
     (1 + rand::random::<u32>() % 4).to_string()
 }
 
-/// Returns the present flows to one phone, the most likely first.
+/// Returns a phone's current flows, most likely first.
 pub type FlowResolver = Arc<dyn Fn() -> Vec<Flow> + Send + Sync>;
 
-/// Implemented by the daemon. Every method is called on a receiving task, so it must not block.
-/// `send_via` is called under locks and must only pass the bytes on.
+/// Implemented by the daemon. Every method runs on a receive task and must not block. `send_via` is called with locks
+/// held and must only forward the bytes.
 pub trait Handler: Send + Sync + 'static {
     /// A REGISTER, or a SUBSCRIBE within or outside its dialog.
     fn on_request(&self, request: IncomingRequest);
@@ -33,54 +32,49 @@ pub trait Handler: Send + Sync + 'static {
     /// A new call.
     fn on_invite(&self, invite: IncomingInvite);
 
-    /// True if this new call is to be refused with 503 before anything is done for it. Asked for each INVITE
-    /// that has not come before, so it must be quick.
+    /// Whether to reject this new call with 503 before doing any work. Called for every INVITE that is not a
+    /// retransmission, so it must be fast.
     fn is_too_busy(&self, _invite: &Request) -> bool {
         false
     }
 
-    /// The same for a new call to this Request-URI, without a password, at a socket where more comes than this node
-    /// can handle.
+    /// Whether to shed a new call without credentials to this Request-URI while the socket is flooded.
     fn should_shed(&self, _to: &Uri, room: FloodBudget) -> bool {
         room == FloodBudget::UsedUp
     }
 
-    /// Nobody at this address has acknowledged our refusal of an INVITE over UDP, which was repeated for 64 · T1.
+    /// This source never acknowledged an INVITE rejection that was retransmitted over UDP for 64·T1.
     fn on_rejection_ack_timeout(&self, _source: IpAddr) {}
 
-    /// A message for a leg that is not on this node. Returns true when the message was (or will
-    /// be) passed to the leg's owner, which reads it with `Endpoint::inject`. After false a
-    /// request is answered with 481.
+    /// A message for a leg that is not on this node. Returns true if it was (or will be) forwarded to the leg's owner,
+    /// which passes it to `Endpoint::inject`. On false, a request is answered with 481.
     fn on_unrouted(&self, _token: LegToken, _raw: &[u8], _flow: Flow) -> bool {
         false
     }
 
-    /// True while this node is about to take over the call with this Call-ID from another node.
-    /// The caller's INVITE or CANCEL is then not a new one: the endpoint ignores it, and the
-    /// retransmission a moment later finds its transaction.
+    /// True while the call with this Call-ID is about to fail over to this node. The caller's INVITE or CANCEL is then
+    /// not new: the endpoint drops it, and the next retransmission finds its transaction.
     fn is_failover_pending(&self, _call_id: &str) -> bool {
         false
     }
 
-    /// A final answer to an INVITE, or a BYE, came for a leg that is not on this node, and
-    /// `on_unrouted` did not pass it on. Return true only if the call is certainly over in the whole
-    /// cluster: then the endpoint acknowledges the answer and ends the dialog it began, or accepts
-    /// the BYE.
+    /// A final INVITE response or a BYE arrived for a leg that is not on this node, and `on_unrouted` did not forward
+    /// it. Return true only if the call has definitely ended cluster-wide: the endpoint then acknowledges the response
+    /// and terminates its dialog, or accepts the BYE.
     fn on_orphaned_leg(&self, _token: LegToken) -> bool {
         false
     }
 
-    /// The far end of an orphaned leg knows now that the call is over.
+    /// The far end of an orphaned leg has been notified that the call ended.
     fn on_orphaned_leg_ended(&self, _token: LegToken) {}
 
-    /// The credentials for the far end of a leg that is not on any node. Asked for only when the far
-    /// end has challenged a BYE.
+    /// Credentials for the far end of an orphaned leg. Called only when it challenges a BYE.
     fn credentials(&self, _token: LegToken) -> Option<Credentials> {
         None
     }
 
-    /// The flows to the registered phone at the far end of a leg, for use when the connection of
-    /// its dialog is closed. `None` if the far end does not register. Called under locks.
+    /// Resolves the flows to a leg's registered phone, used when the dialog's connection has closed. `None` if the far
+    /// end does not register. Called with locks held.
     fn flow_resolver(&self, _token: LegToken) -> Option<FlowResolver> {
         None
     }
@@ -91,43 +85,42 @@ pub trait Handler: Send + Sync + 'static {
         false
     }
 
-    /// Sends bytes from an address that is not bound on this node. Returns true when they were
-    /// (or will be) passed to the node that holds the address, which uses `Endpoint::send_raw`.
+    /// Sends from an address that is not bound on this node. Returns true if the bytes were (or will be) forwarded to
+    /// the node that holds the address, which calls `Endpoint::send_raw`.
     fn send_via(&self, _flow: Flow, _bytes: Bytes) -> bool {
         false
     }
 
-    /// The server to which we may connect over TLS at this address, and how it proves who it is. `None`
-    /// for a phone: it has to connect to us.
+    /// The TLS server we may connect to at this address, and how to verify it. `None` for a phone, which must connect
+    /// to us.
     fn tls_server_at(&self, _remote: SocketAddr) -> Option<TlsServer> {
         None
     }
 
-    /// The far ends at this address that have to prove who they are when they connect to us over TLS. Others at that
-    /// address can connect without a proof: see `Endpoint::is_peer_verified`.
+    /// The peers at this address that must present a client certificate over TLS. Others at the same address may
+    /// connect without one; see `Endpoint::is_peer_verified`.
     fn tls_clients_at(&self, _remote: SocketAddr) -> Vec<TlsClient> {
         Vec::new()
     }
 
-    /// The server at this address has proved who it is, or the TLS handshake failed. Then
-    /// nothing was sent to it.
+    /// Reports the result of an outbound TLS handshake. On failure, nothing was sent to the server.
     fn on_tls_handshake(&self, _remote: SocketAddr, _outcome: Result<(), String>) {}
 
-    /// True if browsers may connect from pages of this origin, such as `https://crm.example` (RFC 6454).
-    /// They must still log in.
+    /// Whether browsers may connect from this origin, such as `https://crm.example` (RFC 6454). They must still
+    /// authenticate.
     fn allows_origin(&self, _origin: &str) -> bool {
         false
     }
 
-    /// True if messages of this leg go out although the endpoint is quiet. `None` stands for registrations,
-    /// and for responses to requests outside dialogs.
+    /// Whether this leg may send while the endpoint is fenced. `None` stands for registrations and for responses to
+    /// out-of-dialog requests.
     fn sends_without_lease(&self, _leg: Option<LegToken>) -> bool {
         false
     }
 }
 
-/// A request that waits for its answer. If it is dropped without one, it is answered with 500,
-/// because a server transaction without an answer would stay for ever.
+/// A request awaiting its response. Dropping it unanswered sends a 500, since the server transaction would otherwise
+/// leak.
 pub struct IncomingRequest {
     pub(super) core: Arc<EndpointCore>,
     pub(super) key: TransactionKey,
@@ -148,7 +141,6 @@ impl IncomingRequest {
         &self.request
     }
 
-    /// The peer it came from, and the address of ours it came to.
     #[must_use]
     pub fn flow(&self) -> Flow {
         self.flow
@@ -173,13 +165,13 @@ impl IncomingRequest {
     }
 }
 
-/// A new INVITE that has no leg yet. If it is dropped without an answer, it is answered with 500.
+/// A new INVITE that has no leg yet. Dropping it unhandled sends a 500.
 pub struct IncomingInvite {
     pub(super) core: Arc<EndpointCore>,
     pub(super) key: TransactionKey,
     pub(super) request: Arc<Request>,
     pub(super) flow: Flow,
-    /// Another node received it.
+    /// Forwarded by another node.
     pub(super) injected: bool,
     pub(super) settled: bool,
 }
@@ -196,13 +188,12 @@ impl IncomingInvite {
         &self.request
     }
 
-    /// The peer it came from, and the address of ours it came to.
     #[must_use]
     pub fn flow(&self) -> Flow {
         self.flow
     }
 
-    /// True if another node received it and passed it on with `Endpoint::inject`.
+    /// Whether another node received it and forwarded it through `Endpoint::inject`.
     #[must_use]
     pub fn is_injected(&self) -> bool {
         self.injected
@@ -218,8 +209,7 @@ impl IncomingInvite {
         self.request.sdp()
     }
 
-    /// The request as bytes. They are kept in a checkpoint, so that another owner can rebuild the
-    /// early dialog from them.
+    /// The serialised request, checkpointed so that another owner can rebuild the early dialog.
     #[must_use]
     pub fn raw(&self) -> Bytes {
         self.request.to_bytes()
@@ -235,9 +225,8 @@ impl IncomingInvite {
         final_response(&self.core, &self.request, status)
     }
 
-    /// Refuses the call before it has a leg (challenge, overload). The returned flag becomes true
-    /// when the caller acknowledges the refusal; until then the caller may still be waiting for
-    /// an answer.
+    /// Rejects the call before it has a leg (challenge, overload). The returned flag is set when the caller
+    /// acknowledges the rejection; until then it may still be waiting for a response.
     pub fn reject(mut self, response: &Response) -> Arc<AtomicBool> {
         self.settled = true;
         let known = self.core.table.rejection_ack_flag(&self.key);
@@ -245,31 +234,30 @@ impl IncomingInvite {
         known
     }
 
-    /// Refuses a call from an unknown source. The refusal is repeated only when the INVITE is, so
-    /// that a datagram with a forged source causes one answer to the victim, not ten.
+    /// Rejects a call from an unknown source. The response is resent only when the INVITE is retransmitted, so a
+    /// spoofed datagram reflects one response to the victim instead of ten.
     pub fn reject_without_retransmit(self, response: &Response) {
         self.core.table.disable_retransmit(&self.key);
         self.reject(response);
     }
 
-    /// Refuses a call, and keeps nothing of it: if the caller repeats the INVITE, that is a new one.
+    /// Rejects a call statelessly: a retransmission is treated as a new INVITE.
     pub fn reject_stateless(mut self, response: &Response) {
         self.settled = true;
         let bytes = response.to_bytes();
         self.core.table.respond_once(&*self.core, &self.key, &bytes);
     }
 
-    /// Gives no answer at all, as if the INVITE had not arrived. A caller over UDP repeats it.
+    /// Drops the INVITE without a response. A UDP caller will retransmit it.
     pub fn discard(mut self) {
         self.settled = true;
         self.core.table.abandon(&self.key);
     }
 
-    /// Makes a leg for the call. If the caller has cancelled meanwhile, the leg reports
-    /// `Cancelled` at once.
+    /// Creates a leg for the call. If the caller has already cancelled, the leg reports `Cancelled` immediately.
     ///
     /// # Errors
-    /// [`StartError`]; the INVITE was answered 503 where it could still be answered.
+    /// [`StartError`]; the INVITE is answered with 503 if its transaction is still open.
     pub fn accept(mut self, token: LegToken, sink: LegSink) -> Result<Leg, StartError> {
         self.settled = true;
         let core = &self.core;
@@ -282,6 +270,8 @@ impl IncomingInvite {
             core.respond(&self.key, &busy);
             return Err(error);
         }
+        // Attach only after the leg is registered, so that a concurrent CANCEL is either flagged here or delivered to
+        // the leg.
         match core.table.attach_leg(&self.key, token) {
             None => {
                 core.remove_leg(token);

@@ -1,9 +1,8 @@
-//! The endpoint: ties together sockets, transactions and legs of one node.
+//! The SIP endpoint: ties together a node's sockets, transactions and legs.
 //!
-//! [`Endpoint::start`] makes one; service addresses are bound and unbound while it runs. Each
-//! message is handled at once on the task that received it: transport → transaction → leg or
-//! [`Handler`]. The endpoint itself answers everything that needs no decision (OPTIONS, malformed
-//! messages, unknown methods or extensions, loops, unknown dialogs).
+//! Created by [`Endpoint::start`]; service addresses are bound and unbound at runtime. Each message is handled inline
+//! on the receiving task: transport → transaction → leg or [`Handler`]. The endpoint itself answers everything that
+//! needs no application decision (OPTIONS, malformed messages, unknown methods or extensions, loops, unknown dialogs).
 
 mod config;
 mod flood;
@@ -46,7 +45,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// The extensions that we offer (RFC 3262, RFC 4028, RFC 3891).
+/// Supported extensions (RFC 3262, RFC 4028, RFC 3891).
 pub(crate) const SUPPORTED: &str = "100rel, timer, replaces";
 
 /// The value of our Allow header.
@@ -57,10 +56,10 @@ pub(crate) const ALLOW: &str = "INVITE, ACK, BYE, CANCEL, OPTIONS, INFO, UPDATE,
 pub enum StartError {
     #[error("too many legs")]
     TooManyLegs,
-    /// The token names a leg that is here already.
+    /// A leg with this token already exists on this node.
     #[error("the leg already exists")]
     Exists,
-    /// The INVITE was answered already, or has timed out.
+    /// The INVITE already has a final response, or has timed out.
     #[error("the INVITE transaction has ended")]
     Gone,
 }
@@ -75,7 +74,7 @@ pub enum RequestError {
     TooManyTransactions,
 }
 
-/// The signalling of one node; cheap to clone.
+/// A node's SIP endpoint; cheap to clone.
 #[derive(Clone)]
 pub struct Endpoint {
     core: Arc<EndpointCore>,
@@ -100,10 +99,10 @@ pub(crate) struct EndpointCore {
     pub(crate) handler: Arc<dyn Handler>,
     pub(crate) intervals: Intervals,
     product: String,
-    /// The 200 to a BYE waits until the end of the call is committed. That holds for a quiet node too: it
-    /// may be about to die, or to lose its calls to another node.
+    /// Defers the 200 to a BYE until the end of the call is committed. This also applies to a fenced endpoint, whose
+    /// node may be about to crash or lose its calls to another node.
     pub(crate) byes_wait: bool,
-    /// The router in front of our addresses, if there is one.
+    /// Our public address, when behind NAT.
     public: RwLock<Option<PublicAddress>>,
     tracer: Tracer,
     pub(crate) stats: Arc<Stats>,
@@ -146,27 +145,27 @@ impl Endpoint {
         Self { core }
     }
 
-    /// Serves a service address: UDP, and TCP when a port is given. Port 0 takes any.
+    /// Binds a service address on UDP, and on TCP if a port is given. Port 0 picks an ephemeral port.
     pub fn bind(&self, ip: IpAddr, udp_port: u16, tcp_port: Option<u16>) -> Result<BoundAddresses, BindError> {
         let ports = Ports { udp: udp_port, tcp: tcp_port, ..Ports::default() };
         self.bind_ports(ip, &ports)
     }
 
-    /// The same over all protocols for which there is a port. If another program has the port for TLS or
-    /// WebSocket, the address is served without it until it is free.
+    /// Binds a service address on every transport that has a port. If the TLS or WebSocket port is in use by another
+    /// process, the address is served without that transport until the port is free.
     pub fn bind_ports(&self, ip: IpAddr, ports: &Ports) -> Result<BoundAddresses, BindError> {
         let receiver: Arc<dyn TransportHandler> = Arc::clone(&self.core) as Arc<dyn TransportHandler>;
         self.core.transport.bind(&receiver, ip, ports)
     }
 
-    /// Ports at our addresses at which nobody can connect, because another program has them.
+    /// Local ports that we cannot listen on because another process holds them.
     #[must_use]
     pub fn conflicting_ports(&self) -> Vec<SocketAddr> {
         self.core.transport.conflicting_ports()
     }
 
-    /// Stops serving an address; its connections are closed when this returns. Until the result is dropped,
-    /// phones that connect there get no answer, and are not refused. `None` if the address was not bound.
+    /// Unbinds an address; its connections are closed on return. Until the result is dropped, new connections are left
+    /// unanswered rather than refused. `None` if the address was not bound.
     pub async fn unbind(&self, ip: IpAddr) -> Option<VacatedListeners> {
         self.core.transport.unbind(ip).await
     }
@@ -182,25 +181,23 @@ impl Endpoint {
         self.core.transport.bound_for(ip)
     }
 
-    /// Says that a phone is registered over this flow for the time `lasts`: it gets an allowance
-    /// of its own, and its connection is kept open. Flows of calls are kept without this.
+    /// Marks a flow as used by a registration for `ttl`: it gets its own rate limit and its connection is kept open.
+    /// Call flows are retained automatically.
     pub fn retain_flow(&self, flow: &Flow, lasts: Duration) {
         self.core.transport.retain_flow(flow, lasts);
     }
 
-    /// Replaces the trunks and fixed devices, that is, sources that are known without
-    /// registering.
+    /// Replaces the static peers: trunks and fixed devices that do not register.
     pub fn set_peers(&self, peers: Peers) {
         self.core.transport.set_peers(peers);
     }
 
-    /// Replaces the sources that are held back. Known flows and peers there go on.
+    /// Replaces the ban list. Known flows and peers in those networks are exempt.
     pub fn set_bans(&self, held: impl IntoIterator<Item = (Network, SourceRestriction)>) {
         self.core.transport.set_bans(held);
     }
 
-    /// Says by which address far ends beyond a router know us; `None` if all reach our own
-    /// addresses.
+    /// Sets the address advertised to peers outside our NAT; `None` if all peers reach us directly.
     pub fn set_public_address(&self, public: Option<PublicAddress>) {
         *self.core.public.write() = public;
     }
@@ -210,16 +207,17 @@ impl Endpoint {
         self.core.public.read().clone()
     }
 
-    /// An address of ours as the far end at `host` reaches it.
+    /// The address to advertise to the peer at `host` for a local address.
     #[must_use]
     pub fn advertised_address(&self, host: IpAddr, ours: SocketAddr) -> SocketAddr {
         self.core.seen_from(host, ours)
     }
 
-    /// Makes the endpoint quiet, because this node lost its lease. It then sends only answers to
-    /// BYE, 503 to requests that would start something new, and what [`Handler::sends_without_lease`] allows.
+    /// Fences the endpoint while this node has no lease. A fenced endpoint sends only responses to BYE, 503 to new
+    /// requests, and whatever [`Handler::sends_without_lease`] allows.
     pub fn set_quiet(&self, quiet: bool) {
         self.core.transport.set_quiet(quiet);
+        // Without a lease, another node may take over the calls that the held messages belong to.
         if quiet {
             self.core.drop_held();
         }
@@ -229,13 +227,13 @@ impl Endpoint {
         self.core.transport.is_quiet()
     }
 
-    /// True while a flow can be used. Except over UDP, that needs a connection to the peer.
+    /// Whether a flow is usable. All transports except UDP need an open connection.
     #[must_use]
     pub fn is_flow_alive(&self, flow: &Flow) -> bool {
         self.core.transport.is_flow_alive(flow)
     }
 
-    /// Completes when the connection that a flow has now is closed; at once if it has none.
+    /// Completes when the flow's current connection closes; immediately if it has none.
     pub fn closed(&self, flow: &Flow) -> impl Future<Output = ()> + Send + use<> {
         let open = self.core.transport.watch(flow);
         async move {
@@ -246,15 +244,15 @@ impl Endpoint {
         }
     }
 
-    /// True if the peer of this connection has proved with a certificate that it is the far end that
-    /// `Handler::tls_clients_at` has given this name.
+    /// Whether the peer on this connection presented a valid certificate for the client that `Handler::tls_clients_at`
+    /// lists under `name`.
     #[must_use]
     pub fn is_peer_verified(&self, flow: &Flow, name: &str) -> bool {
         self.core.transport.is_peer_verified(flow, name)
     }
 
-    /// Connects over plain TCP to a far end that may listen, unless there is a connection to it. True if
-    /// there is one then. Takes as long as the system tries; dropping the future ends that.
+    /// Opens a plain TCP connection to the peer unless one exists, and returns whether it is connected. Bounded only by
+    /// the OS connect timeout; drop the future to cancel.
     pub async fn connect(&self, flow: &Flow) -> bool {
         let receiver: Arc<dyn TransportHandler> = Arc::clone(&self.core) as Arc<dyn TransportHandler>;
         self.core.transport.connect(&receiver, flow).await
@@ -265,7 +263,7 @@ impl Endpoint {
         self.invite_with_router(spec, None, sink)
     }
 
-    /// The same for a call that follows redirects and Record-Route within the addresses of a trunk.
+    /// Like [`Self::invite`], but follows redirects and Record-Route within a trunk's addresses.
     pub fn invite_with_router(
         &self,
         spec: InviteSpec,
@@ -276,6 +274,7 @@ impl Endpoint {
         let mut machine = LegMachine::outgoing(&self.core, &spec, sink);
         machine.router = router;
         let cell = Arc::new(Mutex::new(machine));
+        // Register the leg before sending, so that the first response finds it.
         self.core.add_leg(token, Arc::clone(&cell))?;
         let flow = spec.flow;
         cell.lock().start_invite(&self.core, spec);
@@ -283,8 +282,7 @@ impl Endpoint {
         Ok(self.leg_handle(token))
     }
 
-    /// Takes over a leg from its checkpoint, under an epoch higher than all before; our CSeq
-    /// jumps.
+    /// Restores a leg from its checkpoint. `epoch` must exceed all earlier ones; the local CSeq skips ahead.
     pub fn import(&self, dialog: Dialog, epoch: u32, sink: LegSink) -> Result<Leg, StartError> {
         let token = dialog.token;
         let cell = Arc::new(Mutex::new(LegMachine::imported(dialog, epoch, sink, &self.core)));
@@ -292,10 +290,9 @@ impl Endpoint {
         Ok(self.leg_handle(token))
     }
 
-    /// Takes over a caller's unanswered INVITE, as [`IncomingInvite::raw`] kept it, under an
-    /// epoch higher than all before. The leg starts as if no answer had been sent, whatever its
-    /// old owner did. Answering again is harmless: a caller that has the answer already
-    /// acknowledges it once more.
+    /// Restores a pending inbound INVITE saved by [`IncomingInvite::raw`]. `epoch` must exceed all earlier ones. The
+    /// leg starts as if no response had been sent, whatever the previous owner did. Responding again is harmless: a
+    /// caller that already has the response just repeats its ACK.
     ///
     /// # Errors
     /// [`StartError`]: `Gone` when the transaction table is full.
@@ -315,13 +312,14 @@ impl Endpoint {
         let machine = LegMachine::restored(core, (token, epoch), key.clone(), request, flow, sink);
         let cell = Arc::new(Mutex::new(machine));
         core.add_leg(token, Arc::clone(&cell))?;
+        // A CANCEL may have arrived before the leg was attached to the transaction.
         if core.table.attach_leg(&key, token) == Some(true) {
             cell.lock().on_cancel(core);
         }
         Ok(self.leg_handle(token))
     }
 
-    /// The dialog that a kept INVITE began, for a caller of this method that only has to end it.
+    /// Rebuilds the dialog of a checkpointed INVITE, only so that it can be terminated.
     #[must_use]
     pub fn dialog_from_invite(&self, raw: &[u8], flow: Flow, token: LegToken) -> Option<Dialog> {
         let RestoredInvite { request, flow, .. } = RestoredInvite::parse(raw, flow)?;
@@ -345,8 +343,8 @@ impl Endpoint {
         }
     }
 
-    /// The messages of legs that this node sent and received itself, oldest first: by the Call-IDs of
-    /// the legs, or what [`crate::ladder::leg_thread`] and [`crate::trace`] say.
+    /// The messages this node sent and received, oldest first, selected by Call-ID or by the keys from
+    /// [`crate::ladder::leg_thread`] and [`crate::trace`].
     #[must_use]
     pub fn traced_messages(&self, threads: &[String]) -> Vec<TracedMessage> {
         self.core.tracer.traced_messages(threads)
@@ -357,20 +355,19 @@ impl Endpoint {
         self.core.tracer.ladders().map(Ladder::size).sum()
     }
 
-    /// Forgets the messages of calls of which `is_written` is true for the text of one message.
+    /// Erases the trace of every call in which a message's text matches `predicate`.
     pub fn erase_traces(&self, is_written: impl Fn(&str) -> bool) {
         for ladder in self.core.tracer.ladders() {
             ladder.erase_matching(&is_written);
         }
     }
 
-    /// Reads a message that another node received for a leg on this node.
+    /// Handles a message that another node received for a leg on this node.
     pub fn inject(&self, raw: &[u8], flow: Flow) {
         self.core.handle_message(raw, flow, true);
     }
 
-    /// Sends bytes that another node wrote, from an address bound here. False when it is not
-    /// bound.
+    /// Sends another node's message from a locally bound address. Returns false if it is not bound.
     #[must_use]
     pub fn send_raw(&self, flow: &Flow, bytes: &Bytes) -> bool {
         let receiver: Arc<dyn TransportHandler> = Arc::clone(&self.core) as Arc<dyn TransportHandler>;
@@ -384,8 +381,8 @@ impl Endpoint {
         self.exchange(&mut request, flow).await
     }
 
-    /// The same for a server that may challenge the request. Without credentials that answer it,
-    /// the challenge is the final response.
+    /// Like [`Self::request`], but answers digest challenges. Without matching credentials, the challenge is returned
+    /// as the final response.
     pub async fn request_with_auth(
         &self,
         mut request: Request,
@@ -409,7 +406,7 @@ impl Endpoint {
         let branch = self.core.stamp_plain(request, &flow);
         let key = TransactionKey::for_client(&branch, &request.method);
         let owner = ClientOwner::Once(Box::new(move |response| {
-            // If the waiting task is gone, nobody needs the response.
+            // The caller may have stopped waiting.
             let _ = sender.send(response);
         }));
         let request = request.clone();
@@ -422,7 +419,7 @@ impl Endpoint {
         }
     }
 
-    /// Reads and makes the tokens in tags, Call-IDs and branches.
+    /// The key that encodes and verifies the tokens in tags, Call-IDs and branches.
     #[must_use]
     pub fn token_key(&self) -> &TokenKey {
         &self.core.tokens
@@ -444,7 +441,7 @@ impl Endpoint {
         self.core.table.len()
     }
 
-    /// Closes every socket and stops the timers. Legs are dropped without telling their peers.
+    /// Closes every socket and stops the timers. Legs are dropped without notifying their peers.
     pub async fn shutdown(&self) {
         for ip in self.bound_addresses() {
             self.unbind(ip).await;
@@ -474,11 +471,13 @@ async fn run_timers(core: Arc<EndpointCore>) {
     }
 }
 
-/// Keeps the flows that calls use, and closes idle connections.
+/// Periodically retains the flows used by calls and closes idle connections.
 async fn keep_flows(core: Arc<EndpointCore>) {
     loop {
         tokio::time::sleep(limits::SWEEP_INTERVAL).await;
         for shard in &core.legs {
+            // Release the shard before locking a leg: a leg removes itself from its shard while locked, so the opposite
+            // order could deadlock.
             let legs: Vec<Arc<LegCell>> = shard.lock().values().map(Arc::clone).collect();
             for leg in legs {
                 if let Some(flow) = leg.lock().flow_in_use() {
@@ -559,12 +558,12 @@ impl EndpointCore {
         self.table.request(&TransactionKey::for_client(via.branch()?, &cseq.method))
     }
 
-    /// True while this node serves our address of a flow.
+    /// Whether the flow's local address is bound on this node.
     pub(crate) fn is_bound(&self, flow: &Flow) -> bool {
         self.transport.bound_for(flow.local.ip()).is_some()
     }
 
-    /// Sends outside any transaction: an ACK for a 2xx, or a repeated 2xx.
+    /// Sends outside any transaction: an ACK for a 2xx, or a 2xx retransmission.
     pub(crate) fn transmit(&self, flow: &Flow, bytes: &Bytes) {
         self.send(flow, bytes, SendClass::Ordinary);
     }
@@ -579,15 +578,15 @@ impl EndpointCore {
         self.table.send(self, key, request, flow, owner)
     }
 
-    /// Adds our Via to a request of a leg, and our Contact if the request sets our target.
+    /// Adds our Via to a leg's request, and our Contact if it is a target refresh request.
     pub(crate) fn stamp_via(&self, request: &mut Request, token: LegToken, flow: &Flow) -> String {
         let branch = self.tokens.branch(token, rand::random());
         self.put_via(request, &branch, flow);
         branch
     }
 
-    /// The same for the INVITE that begins a leg, which may be sent again with another number.
-    /// Another node can work out its branch.
+    /// Like `stamp_via`, for a leg's initial INVITE, which may be resent with a higher CSeq. The branch is reproducible
+    /// on another node.
     pub(crate) fn stamp_initial_invite(&self, request: &mut Request, token: LegToken, flow: &Flow) -> String {
         let number = request.headers.cseq().map_or(1, |cseq| cseq.number);
         let branch = self.tokens.branch(token, orphaned::initial_branch_seed(number));
@@ -595,10 +594,9 @@ impl EndpointCore {
         branch
     }
 
-    /// The same for the BYE of a dialog, and for the ACK of a 2xx. Every node makes the same branch: if
-    /// the sender dies and another node sends the request as well, the far end takes that for a
-    /// repetition (RFC 3261 §17.2.3). The number of the BYE is another one, because nobody knows which
-    /// numbers a dead node has used.
+    /// Like `stamp_via`, for a BYE or the ACK of a 2xx. Every node derives the same branch, so if the sender crashes
+    /// and another node resends the request, the far end treats it as a retransmission (RFC 3261 §17.2.3). A BYE's CSeq
+    /// is left out: it differs between nodes, since the numbers used by a dead node are unknown.
     pub(crate) fn stamp_deterministic(&self, request: &mut Request, token: LegToken, flow: &Flow) -> String {
         let headers = &request.headers;
         let cseq = headers.cseq().filter(|_| request.method == Method::Ack);
@@ -616,13 +614,13 @@ impl EndpointCore {
         public.map_or(ours, |public| public.advertised_address(host, ours))
     }
 
-    /// True for the address by which far ends beyond a router know us.
+    /// Whether this is our public (NAT) address.
     fn is_public(&self, address: IpAddr) -> bool {
         let public = self.public.read();
         public.as_ref().is_some_and(|public| public.address == address)
     }
 
-    /// Our Contact for the far end of a flow, which is addressed by a URI of this scheme.
+    /// Our Contact for a flow whose peer is addressed with this URI scheme.
     pub(crate) fn contact(&self, flow: &Flow, scheme: &Scheme) -> String {
         let local = self.seen_from(flow.remote.ip(), flow.local);
         contact_of(&Flow { local, ..*flow }, scheme)

@@ -1,5 +1,5 @@
-//! Ends dialogs and INVITEs whose owner died. The node that holds the address now tells their far
-//! ends, using the committed rows or the messages that the far ends themselves send.
+//! Terminates dialogs and INVITEs whose owner crashed. The node that now holds the address notifies the far ends,
+//! working from the committed rows or from the far ends' own messages.
 
 use super::{Endpoint, EndpointCore, RequestError};
 use crate::credentials::Credentials;
@@ -13,13 +13,12 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
-/// Makes the branch of the INVITE that begins a leg. It follows from the number in its CSeq, so
-/// that another node can cancel the INVITE.
+/// The branch seed of a leg's initial INVITE. Derived from the CSeq number, so that another node can cancel the INVITE.
 pub(crate) fn initial_branch_seed(number: u32) -> u64 {
     u64::from(number.saturating_sub(1))
 }
 
-/// An INVITE whose sender died.
+/// An outbound INVITE whose owner crashed.
 #[derive(Debug, Clone)]
 pub struct OrphanedInvite {
     pub token: LegToken,
@@ -27,26 +26,25 @@ pub struct OrphanedInvite {
     pub target: Uri,
     /// Its Route values, which CANCEL repeats (RFC 3261 §9.1).
     pub route: Vec<String>,
-    /// The path its CANCEL takes.
+    /// The flow to send the CANCEL on.
     pub flow: Flow,
-    /// Other addresses of the same host to which it may have gone instead.
+    /// Other addresses of the same host that the INVITE may have been sent to.
     pub others: Vec<SocketAddr>,
     /// Our address in its Via, which CANCEL repeats (RFC 3261 §9.1).
     pub sent_by: SocketAddr,
     /// Caller, without tag.
     pub from: NameAddr,
     pub to: NameAddr,
-    /// The reason of the CANCEL, as a cause of Q.850.
+    /// Q.850 cause for the CANCEL's Reason header.
     pub q850: u16,
-    /// How often the INVITE may have been sent: a far end that challenges it gets it again with the
-    /// next number. Each of these numbers is cancelled.
+    /// Upper bound on INVITE attempts: each challenge triggers a resend with the next CSeq. Every one of those CSeq
+    /// numbers is cancelled.
     pub sent_max: u32,
 }
 
 impl Endpoint {
-    /// Tells the far end of a dialog whose owner died that the call is over: sends the ACK it may
-    /// still wait for, then BYE. The credentials answer its challenge. Returns the status of its
-    /// final answer.
+    /// Terminates a dialog whose owner crashed: sends the ACK that the far end may still be waiting for, then BYE,
+    /// answering any challenge with `credentials`. Returns the final status code.
     pub async fn end_dialog(
         &self,
         dialog: Dialog,
@@ -58,8 +56,8 @@ impl Endpoint {
         self.end_moved_dialog((dialog, sent_by), epoch, q850, credentials).await
     }
 
-    /// The same from another address of ours than that at which the owner died. Our Via names the
-    /// address of the owner, so that the far end takes this BYE for a repetition if it has had one.
+    /// Like [`Self::end_dialog`], but from a different local address than the crashed owner's. The Via carries the
+    /// owner's address, so a far end that already received a BYE treats this one as a retransmission.
     pub async fn end_moved_dialog(
         &self,
         (dialog, sent_by): (Dialog, SocketAddr),
@@ -78,18 +76,17 @@ impl Endpoint {
             credentials: credentials.cloned(),
             challenges: 0,
             ended: Box::new(move |status| {
-                // If the waiting task is gone, nobody needs the status.
+                // The caller may have stopped waiting.
                 let _ = tell.send(status);
             }),
         });
-        // Without a final answer the sender is dropped.
+        // The sender is dropped if no final response arrives.
         told.await.map_err(|_| RequestError::Timeout)
     }
 
-    /// Cancels an INVITE whose owner died, and reports success to the handler
-    /// (`on_orphaned_leg_ended`). What counts is the final answer to the INVITE, which goes to the
-    /// address the INVITE came from. If the CANCEL goes out from another address, we cannot see
-    /// that answer, and the answer to the CANCEL has to do.
+    /// Cancels an INVITE whose owner crashed, and reports success through `on_orphaned_leg_ended`. Success normally
+    /// means the INVITE's final response, which goes to the INVITE's source address. If the CANCEL is sent from another
+    /// address we cannot see that response, so the CANCEL's response is used instead.
     pub fn cancel_orphaned(&self, invite: &OrphanedInvite) {
         for number in 1..=invite.sent_max {
             self.cancel_numbered(invite, number);
@@ -120,26 +117,24 @@ impl Endpoint {
             let (handler, token) = (Arc::clone(&core.handler), invite.token);
             let is_only = invite.sent_max == 1 && invite.others.is_empty();
             ClientOwner::Once(Box::new(move |answer| {
-                // Of several numbers, those that were not the last are unknown to the far end; and
-                // so is each of them to an address that did not get the INVITE.
+                // A 481 is expected for every CSeq but the last, and from an address that never received the INVITE.
                 if answer.is_some_and(|answer| is_only || answer.status != 481) {
                     handler.on_orphaned_leg_ended(token);
                 }
             }))
         };
         for remote in &invite.others {
-            // All share the branch of the INVITE, so that only one can be a transaction.
+            // All copies share the INVITE's branch, so only one can have a transaction.
             let flow = Flow { remote: *remote, ..invite.flow };
             core.transmit(&flow, &request.to_bytes());
         }
-        // If the transaction table is full, the far end rings until it gives up by itself.
+        // If the transaction table is full, the far end rings until it times out.
         let _ = core.send_request(&key, request, invite.flow, owner);
     }
 }
 
 impl EndpointCore {
-    /// Sends the ACK for a 2xx, because the owner may have died before it did. A second ACK does
-    /// no harm.
+    /// Acknowledges a 2xx in case the owner crashed before doing so. A duplicate ACK is harmless.
     fn acknowledge_orphaned(&self, dialog: &Dialog) {
         if dialog.role == Role::Uac && !dialog.acked {
             let mut ack = dialog.ack();
@@ -148,15 +143,15 @@ impl EndpointCore {
         }
     }
 
-    /// Handles a final answer to an INVITE whose leg no node has any more: a 2xx is acknowledged
-    /// and its dialog ended with BYE, a refusal is acknowledged. Returns false for any other
-    /// response.
+    /// Handles a final INVITE response for an orphaned leg: a 2xx gets ACK and BYE, a rejection only ACK. Returns false
+    /// for any other response.
     pub(super) fn end_orphaned(&self, token: LegToken, response: &Response, flow: Flow) -> bool {
         let headers = &response.headers;
         let cseq = headers.cseq().filter(|cseq| cseq.method == Method::Invite);
         let (Some(cseq), false) = (cseq, response.is_provisional()) else {
             return false;
         };
+        // A leg that is missing here may still be alive on another node, or failing over.
         if !self.handler.on_orphaned_leg(token) {
             return false;
         }
@@ -174,7 +169,7 @@ impl EndpointCore {
             ..Dialog::new(token, Role::Uac, call_id, local_tag, (local, remote), target, flow)
         };
         if !response.is_success() {
-            // The ACK for a refusal belongs to the INVITE's transaction.
+            // The ACK for a non-2xx response belongs to the INVITE transaction.
             dialog.remote_tag = headers.to_tag().unwrap_or("").to_owned();
             let mut ack = dialog.ack();
             if let Some(via) = headers.get(&HeaderName::Via) {
@@ -186,9 +181,10 @@ impl EndpointCore {
         }
         dialog.establish(response);
         self.acknowledge_orphaned(&dialog);
+        // The crashed owner may have sent requests in this dialog, so the BYE's CSeq must skip ahead.
         let mut dialog = dialog.into_resumed(0);
         let handler = Arc::clone(&self.handler);
-        // If the transaction table is full, the far end repeats its answer and we try again then.
+        // If the transaction table is full, we retry when the far end retransmits its 2xx.
         self.send_orphan_bye(OrphanBye {
             request: bye_of(&mut dialog, NOBODY_THERE),
             token,
@@ -201,10 +197,12 @@ impl EndpointCore {
         true
     }
 
-    /// Sends a BYE for a dialog that has no leg. Does nothing while one is under way: a far end that
-    /// repeats its answer to an INVITE gets no second one.
+    /// Sends a BYE for a dialog without a leg. No-op while one is pending, so a retransmitted 2xx does not trigger a
+    /// second BYE.
     pub(crate) fn send_orphan_bye(&self, mut bye: OrphanBye) {
         let named = Flow { local: bye.sent_by, ..bye.flow };
+        // A BYE with credentials needs a new branch, or the far end would treat it as a retransmission and repeat its
+        // challenge.
         let branch = if bye.challenges == 0 {
             self.stamp_deterministic(&mut bye.request, bye.token, &named)
         } else {
@@ -220,11 +218,11 @@ impl EndpointCore {
                 core.last_bye_answered(bye, &answer);
             }
         }));
-        // If the transaction table is full, the far end's session ends when it is not refreshed.
+        // If the transaction table is full, the far end's session timer ends the call.
         let _ = self.send_request(&key, request, flow, owner);
     }
 
-    /// Sends the BYE again with our answer if the far end has challenged it.
+    /// Resends the BYE with credentials if challenged; otherwise reports the status.
     fn last_bye_answered(&self, mut bye: OrphanBye, answer: &Response) {
         let is_challenge = matches!(answer.status, 401 | 407);
         if is_challenge && bye.credentials.is_none() {
@@ -249,15 +247,15 @@ pub(crate) struct OrphanBye {
     pub(crate) flow: Flow,
     /// Our address in its Via.
     pub(crate) sent_by: SocketAddr,
-    /// Answers the far end's challenges. Without them the handler is asked.
+    /// Credentials for challenges. If `None`, they are requested from the handler.
     pub(crate) credentials: Option<Credentials>,
     /// Challenges answered so far.
     pub(crate) challenges: u32,
-    /// Called with the status of the final answer.
+    /// Called with the final status code.
     pub(crate) ended: Box<dyn FnOnce(u16) + Send>,
 }
 
-/// Q.850: temporary failure.
+/// Q.850 cause code.
 const NOBODY_THERE: u16 = 41;
 
 fn bye_of(dialog: &mut Dialog, q850: u16) -> Request {

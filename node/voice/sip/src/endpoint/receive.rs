@@ -1,4 +1,4 @@
-//! Handles messages that arrived, in the order of RFC 3261 §8.2, §12.2.2, §17 and §18.
+//! Inbound message processing, in the order of RFC 3261 §8.2, §12.2.2, §17 and §18.
 
 use super::handler::{IncomingInvite, IncomingRequest, retry_after};
 use super::{ALLOW, EndpointCore, tagged_response};
@@ -41,7 +41,7 @@ impl TransportHandler for EndpointCore {
     }
 }
 
-/// A received message; `injected` says that another node passed it on.
+/// A received message; `injected` if forwarded by another node.
 struct Arrived<'a> {
     raw: &'a [u8],
     flow: Flow,
@@ -52,7 +52,7 @@ impl EndpointCore {
     pub(super) fn handle_message(&self, raw: &[u8], flow: Flow, injected: bool) {
         let arrived = Arrived { raw, flow, injected };
         let parsed = message::parse(raw);
-        // The node that has passed it on keeps it.
+        // An injected message was already traced by the forwarding node.
         if let Ok(message) = &parsed
             && !injected
         {
@@ -71,8 +71,9 @@ impl EndpointCore {
         }
     }
 
-    /// Passes a message to the node that owns its leg; false when no node takes it.
+    /// Forwards a message to the node that owns its leg; false if there is none.
     fn pass_on(&self, token: LegToken, arrived: &Arrived<'_>) -> bool {
+        // Forward at most once, so that a message cannot loop between nodes.
         !arrived.injected && self.handler.on_unrouted(token, arrived.raw, arrived.flow)
     }
 
@@ -80,9 +81,8 @@ impl EndpointCore {
         let (Some(via), Some(cseq)) = (response.headers.via_ref(), response.headers.cseq()) else {
             return self.stats.count_dropped(DropReason::MisroutedResponse);
         };
-        // RFC 3261 §18.1.2: a response whose top Via is not ours is dropped. The address in ours may
-        // have left the site meanwhile, or belong to a node that died. Then its branch proves that it
-        // is ours.
+        // RFC 3261 §18.1.2: drop a response whose top Via is not ours. Our Via address may since have left the site or
+        // belong to a dead node, in which case the signed branch identifies it.
         let host = via.host.trim_start_matches('[').trim_end_matches(']');
         let branch = via.branch().unwrap_or("");
         let is_here = |ip: IpAddr| ip == arrived.flow.local.ip() || self.is_public(ip);
@@ -94,8 +94,7 @@ impl EndpointCore {
         match self.table.on_response(self, &key, response) {
             Some(ClientOwner::Leg(token)) => match self.leg(token) {
                 Some(cell) => cell.lock().on_response(self, response),
-                // The leg was given up meanwhile; its transaction still receives repeated
-                // responses.
+                // The leg is gone, but its transaction still receives retransmissions.
                 None => self.on_stray_response(branch, response, arrived),
             },
             Some(ClientOwner::Once(tell)) => tell(Some(response.clone())),
@@ -104,10 +103,9 @@ impl EndpointCore {
         }
     }
 
-    /// Handles a response without a transaction. A 2xx to an INVITE goes to its leg, which
-    /// repeats the ACK. A response for a leg on another node is passed on. A final answer to an
-    /// INVITE whose leg no node has any more is acknowledged and ended, or the far end would stay
-    /// in a call alone.
+    /// Handles a response without a transaction. A 2xx to an INVITE goes to its leg, which resends the ACK. A response
+    /// for a leg on another node is forwarded. A final INVITE response for an orphaned leg is acknowledged and its
+    /// dialog terminated, or the far end would be left in a dead call.
     fn on_stray_response(&self, branch: &str, response: &Response, arrived: &Arrived<'_>) {
         let Some(token) = self.tokens.from_branch(branch) else {
             return self.stats.count_dropped(DropReason::UnmatchedResponse);
@@ -134,11 +132,11 @@ impl EndpointCore {
         if request.method == Method::Ack {
             return self.on_ack(&key, &request, arrived);
         }
-        // The tag in a SUBSCRIBE names no leg, and every node can answer it.
+        // A SUBSCRIBE's To tag does not identify a leg; any node can answer it.
         let to_tag = request.headers.to_tag();
         let to_tag = to_tag.filter(|_| request.method != Method::Subscribe);
         let token = to_tag.map(|tag| self.tokens.from_tag(tag));
-        // Pass it on before a transaction is made here: the owner's node makes one.
+        // Forward before creating a transaction: it belongs on the owning node.
         if let Some(Some(token)) = token
             && self.leg(token).is_none()
             && request.method != Method::Cancel
@@ -146,6 +144,8 @@ impl EndpointCore {
         {
             return;
         }
+        // Until the transaction is restored, an INVITE would start a second call and a CANCEL would get a 481. The
+        // caller retransmits.
         if token.is_none()
             && matches!(request.method, Method::Invite | Method::Cancel)
             && self.handler.is_failover_pending(request.headers.call_id())
@@ -153,6 +153,7 @@ impl EndpointCore {
             return self.stats.count_dropped(DropReason::TooEarly);
         }
         let reply = response_flow(&mut request, arrived.flow);
+        // Shed only new calls: a 503 to a retransmission would fail a call that is already admitted.
         if token.is_none()
             && request.method == Method::Invite
             && !self.table.is_known(&key)
@@ -181,7 +182,7 @@ impl EndpointCore {
         }
     }
 
-    /// Refuses a request, and keeps nothing of it.
+    /// Rejects a request statelessly with 503.
     fn put_off(&self, request: &Request, reply: &Flow, why: DropReason) {
         self.stats.count_dropped(why);
         let busy = response_to(request, 503, "", None).with_header(HeaderName::RetryAfter, retry_after());
@@ -226,8 +227,8 @@ impl EndpointCore {
             }
             CancelEffect::Pending(pending) => {
                 self.respond(key, &response_to(request, 200, "", None));
-                // The table has marked the INVITE as cancelled, so a leg made later learns of it.
-                // Until then the INVITE gets no 487, because its To tag must be the leg's.
+                // The table has marked the INVITE as cancelled, so a leg created later will see it. The 487 must wait
+                // until then, because it needs the leg's To tag.
                 tracing::trace!(call_id = pending.headers.call_id(), "cancelled early");
             }
         }
@@ -245,17 +246,19 @@ impl EndpointCore {
         }
         let known = token.and_then(|token| Some((token, self.leg(token)?)));
         let Some((token, cell)) = known else {
-            // A phone repeats its BYE when the node that took it has died or moved the call. If the
-            // call is over by then, the phone has its wish.
+            // A phone retransmits its BYE if the node that received it crashed or migrated the call. If the call has
+            // ended by then, the BYE has succeeded.
             let is_over = |token| self.handler.on_orphaned_leg(token);
             if request.method == Method::Bye && token.is_some_and(is_over) {
                 return self.respond(key, &response_to(request, 200, "", None));
             }
             return self.refuse(key, request, 481);
         };
+        // A CANCEL of this re-INVITE finds the leg through the transaction.
         if request.method == Method::Invite {
             self.table.attach_leg(key, token);
         }
+        // The leg is locked twice because `may_roam` must be called without locks.
         let is_new_flow = cell.lock().flow_in_use() != Some(arrived.flow);
         let source = RequestSource {
             flow: arrived.flow,
@@ -289,7 +292,7 @@ impl EndpointCore {
             Method::Register | Method::Subscribe => {
                 self.handler.on_request(IncomingRequest { core, key, request, flow, settled: false })
             }
-            // An in-dialog method without a To tag names no dialog.
+            // An in-dialog method without a To tag matches no dialog.
             _ => self.refuse(&key, &request, 481),
         }
     }
@@ -298,7 +301,7 @@ impl EndpointCore {
         self.respond(key, &tagged_response(request, status));
     }
 
-    /// The checks of RFC 3261 §8.2.1 to §8.2.3. Returns the refusal of a request that fails one.
+    /// Runs the checks of RFC 3261 §8.2.1 to §8.2.3 and returns the error response if one fails.
     fn refusal(request: &Request, response: impl Fn(u16) -> Response) -> Option<Response> {
         let headers = &request.headers;
         if matches!(request.method, Method::Notify | Method::Other(_)) {
@@ -307,6 +310,7 @@ impl EndpointCore {
         if !matches!(request.uri.scheme, Scheme::Sip | Scheme::Sips | Scheme::Tel) {
             return Some(response(416));
         }
+        // An OPTIONS with Max-Forwards 0 deliberately queries this hop (RFC 3261 §11).
         if headers.max_forwards() == Some(0) && request.method != Method::Options {
             return Some(response(483));
         }
@@ -343,8 +347,7 @@ impl EndpointCore {
 }
 
 fn is_supported(method: &Method, tag: &str) -> bool {
-    // A registrar that keeps the Path supports it (RFC 3327 §5.3); for other methods it means
-    // nothing.
+    // Path applies only to REGISTER, where storing it counts as support (RFC 3327 §5.3).
     tag.eq_ignore_ascii_case("timer")
         || tag.eq_ignore_ascii_case("100rel")
         || (*method == Method::Register && tag.eq_ignore_ascii_case("path"))
@@ -352,8 +355,7 @@ fn is_supported(method: &Method, tag: &str) -> bool {
         || (matches!(method, Method::Invite | Method::Refer) && tag.eq_ignore_ascii_case("replaces"))
 }
 
-/// True when the session interval asked for is below our minimum and the sender understands 422
-/// (RFC 4028 §9).
+/// Whether the requested session interval is below our minimum and the sender understands 422 (RFC 4028 §9).
 fn too_short_session(headers: &message::Headers) -> bool {
     headers.has_token(&HeaderName::Supported, "timer")
         && headers.session_expires().is_some_and(|asked| asked.seconds < limits::SESSION_INTERVAL_MIN_S)

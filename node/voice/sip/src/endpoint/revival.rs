@@ -1,21 +1,21 @@
-//! A caller's INVITE that another owner of its leg has kept.
+//! Restores an inbound INVITE checkpointed by the leg's previous owner.
 
 use crate::message::{self, Message, Method, Request};
 use crate::transaction::response_flow;
 use crate::transport::Flow;
 
-/// A kept INVITE that was read again, for [`Endpoint::restore_invite`](super::Endpoint::restore_invite). Its flows are without the
-/// connection, which ended with the old owner.
+/// A re-parsed checkpointed INVITE, for [`Endpoint::restore_invite`](super::Endpoint::restore_invite). Its flows have
+/// no connection, which was lost with the previous owner.
 #[derive(Debug)]
 pub struct RestoredInvite {
     pub(super) request: Request,
     pub(super) flow: Flow,
-    /// The flow of its responses.
+    /// The flow to send responses on.
     pub(super) reply: Flow,
 }
 
 impl RestoredInvite {
-    /// Reads the bytes of an INVITE that came over `flow`. `None` when they are no INVITE.
+    /// Parses an INVITE received over `flow`. `None` if the bytes are not an INVITE.
     #[must_use]
     pub fn parse(raw: &[u8], mut flow: Flow) -> Option<Self> {
         let Ok(Message::Request(mut request)) = message::parse(raw) else {

@@ -1,4 +1,4 @@
-//! The way of transactions to the sockets and the timers.
+//! Connects transactions to the sockets and timers, gated by the send lease.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -15,7 +15,7 @@ use crate::timer::TimerEvent;
 use crate::transaction::{SendClass, TransactionIo, TransactionKey};
 use crate::transport::{Flow, SendStatus, TransportHandler};
 
-/// Until when this node may send, and the messages that wait because that time has passed.
+/// The deadline until which this node may send, and the messages held since it expired.
 #[derive(Default)]
 pub(super) struct SendLease {
     /// `None` for an endpoint that needs no lease.
@@ -26,15 +26,15 @@ pub(super) struct SendLease {
 }
 
 impl Endpoint {
-    /// Lets the endpoint send until `until`. Afterwards it holds back what a quiet endpoint would drop,
-    /// since the lease is usually extended a moment later. These messages go out with the next call,
-    /// unless that names another `era`: then another node may have taken over their calls.
+    /// Allows sending until `until`. After that, messages that a fenced endpoint would drop are held, since the lease
+    /// is usually renewed shortly. The next renewal flushes them, unless `era` has changed: another node may then have
+    /// taken over their calls.
     pub fn set_send_lease(&self, until: Instant, era: u64) {
         let core = &self.core;
         if std::mem::replace(&mut core.lease.lock().era, era) != era {
             core.drop_held();
         }
-        // New messages wait behind the old ones until all of those have left.
+        // Extend the deadline only once the queue is drained, so that new messages cannot overtake held ones.
         loop {
             let mut lease = core.lease.lock();
             let next = lease.held.pop_front_if(|_| Instant::now() < until);
@@ -62,18 +62,18 @@ impl EndpointCore {
         self.table.resend(self, key, request, flow);
     }
 
-    /// Drops the messages that wait for a lease.
+    /// Drops the messages held for a lease renewal.
     pub(super) fn drop_held(&self) {
         for _ in std::mem::take(&mut self.lease.lock().held) {
             self.stats.count_dropped(DropReason::Quiet);
         }
     }
 
-    /// True if the handler lets this message pass while the endpoint is quiet.
+    /// Whether the handler allows this message while the endpoint is fenced.
     fn is_exempt(&self, bytes: &Bytes) -> bool {
         let (headers, is_stateless) = match message::parse(bytes) {
             Ok(Message::Request(request)) => (request.headers, request.method == Method::Register),
-            // 481 would deny a call that another node may have.
+            // A 481 would disown a call that another node may hold.
             Ok(Message::Response(response)) => (response.headers, response.status != 481),
             Err(_) => return false,
         };
@@ -82,7 +82,8 @@ impl EndpointCore {
         (leg.is_some() || is_stateless) && self.handler.sends_without_lease(leg)
     }
 
-    /// True if the message may not go out now.
+    /// Holds the message if the lease has expired, or drops it if the queue is full. Returns false if it may be sent
+    /// now.
     fn holds_back(&self, flow: &Flow, bytes: &Bytes) -> bool {
         let mut lease = self.lease.lock();
         if lease.until.is_none_or(|until| Instant::now() < until) {
@@ -101,7 +102,7 @@ impl EndpointCore {
             return;
         };
         let receiver: Arc<dyn TransportHandler> = me;
-        // Before it leaves: its answer has a later time then.
+        // Trace before sending, so that the response gets a later timestamp.
         self.tracer.record_sent(flow, bytes);
         let elsewhere = self.transport.send(&receiver, flow, bytes) == SendStatus::Elsewhere;
         if elsewhere && !self.handler.send_via(*flow, bytes.clone()) {

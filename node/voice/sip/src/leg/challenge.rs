@@ -1,5 +1,5 @@
-//! Digest challenges of the far end to requests of a leg (RFC 3261 §22): INVITE, BYE, UPDATE and
-//! all others but ACK and CANCEL, which cannot be challenged.
+//! Digest challenges to a leg's requests (RFC 3261 §22): every method except ACK and CANCEL, which cannot be
+//! challenged.
 
 use super::machine::LegMachine;
 use crate::endpoint::EndpointCore;
@@ -8,8 +8,8 @@ use crate::message::{Method, Response};
 use crate::transaction::renumber;
 
 impl LegMachine {
-    /// Sends a challenged request again with our answer. False for any other response, and when the
-    /// challenge cannot be answered.
+    /// Resends a challenged request with credentials. Returns false for any other response, or if the challenge cannot
+    /// be answered.
     pub(super) fn answer_challenge(&mut self, core: &EndpointCore, response: &Response) -> bool {
         if response.is_provisional() {
             return false;

@@ -25,7 +25,8 @@ fn values(headers: &Headers) -> impl Iterator<Item = String> {
 }
 
 impl LegMachine {
-    /// Reports the authorisation in a message of an early dialog. The first direction is that of the audio.
+    /// Reports the P-Early-Media authorisation in an early-dialog message. The first direction applies to the audio
+    /// stream.
     pub(super) fn report_early_media(&mut self, headers: &Headers) {
         if self.phase != Phase::Outgoing {
             return;

@@ -1,9 +1,8 @@
-//! Delivers our BYE, even to a peer whose connection is closed.
+//! Delivers our BYE, even if the peer's connection has closed.
 //!
-//! A phone over TCP, TLS or WebSocket loses its connection when its network changes or our node
-//! dies, and connects anew to register. Its Contact often names the port of the old connection, where
-//! nothing listens. So the BYE goes over the flow that the phone is registered on now. If it has not
-//! registered again yet, the BYE waits a while for that.
+//! A phone on TCP, TLS or WebSocket loses its connection when its network changes or our node crashes, and reconnects
+//! to register. Its Contact often still has the old connection's port, where nothing listens, so the BYE is sent over
+//! the phone's current registration flow. If it has not re-registered yet, the BYE waits a while.
 
 use super::machine::LegMachine;
 use crate::endpoint::{EndpointCore, FlowResolver};
@@ -15,7 +14,6 @@ use std::time::Instant;
 /// A BYE that has not reached its peer yet.
 pub(super) struct ByeDelivery {
     ways: FlowResolver,
-    /// The flow of the dialog.
     own: Flow,
     /// The flows already tried, in order.
     tried: Vec<Flow>,
@@ -41,9 +39,8 @@ impl LegMachine {
         self.send_bye_request(core);
     }
 
-    /// Follows a phone that has connected anew: the dialog continues over the flow that the phone
-    /// is registered on now. With several registered flows it could be another phone's, so
-    /// nothing changes.
+    /// Moves the dialog to the registration flow of a phone that has reconnected. Does nothing if several flows are
+    /// registered, since the choice would be ambiguous.
     pub(super) fn follow_reconnect(&mut self, core: &EndpointCore) {
         if !self.dialog.flow.protocol.is_reliable() || core.transport.is_flow_alive(&self.dialog.flow) {
             return;
@@ -64,7 +61,7 @@ impl LegMachine {
         self.send_request(core, request);
     }
 
-    /// Sends the BYE over the next flow that was not tried. If there is none, waits for one.
+    /// Sends the BYE over the next untried flow, or waits for one to appear.
     pub(super) fn try_next_bye_flow(&mut self, core: &EndpointCore) {
         let Some(bye_delivery) = &mut self.bye_delivery else {
             return;
@@ -83,7 +80,7 @@ impl LegMachine {
             ways.retain(|flow| !is_own(flow));
             ways.insert(0, own);
         } else if bye_delivery.tried.is_empty() || core.transport.is_flow_alive(&own) {
-            // No phone is registered over this flow, but the peer may be reachable all the same.
+            // No phone is registered on this flow, but the peer may still be reachable.
             ways.push(own);
         }
         let next = ways
@@ -97,14 +94,14 @@ impl LegMachine {
         self.arm(core, LegTimer::ByeUnanswered, core.intervals.t1 * 2);
     }
 
-    /// True unless our BYE has gone out over another flow before. Each further one is a request of its
-    /// own: another phone of the extension may have answered the first.
+    /// False once our BYE has been sent over another flow. Each later attempt is a new transaction, since another phone
+    /// of the extension may have answered the first.
     pub(super) fn is_first_bye_attempt(&self) -> bool {
         let delivery = self.bye_delivery.as_ref();
         delivery.is_none_or(|delivery| delivery.tried.len() <= 1)
     }
 
-    /// Handles an answer to our BYE. True when the peer knows that the leg is over.
+    /// Handles a response to our BYE. Returns true once the peer knows that the leg has ended.
     pub(super) fn is_bye_delivered(&mut self, core: &EndpointCore, response: &Response) -> bool {
         let Some(bye_delivery) = &mut self.bye_delivery else {
             return true;
@@ -113,6 +110,7 @@ impl LegMachine {
         // A 481 from the peer itself means that it has ended the dialog too.
         let is_peer = bye_delivery.tried.last() == Some(&bye_delivery.own);
         bye_delivery.delivered |= match response.status {
+            // Neither proves that the phone got the BYE: a 503 is also synthesised when the connection fails.
             408 | 503 => false,
             481 => is_peer,
             _ => true,

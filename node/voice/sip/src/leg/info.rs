@@ -1,7 +1,7 @@
-//! Our INFO requests (RFC 6086), one after the other.
+//! Outbound INFO requests (RFC 6086), sent one at a time.
 //!
-//! Over UDP a request that was lost comes later than the next one, and the peer has to refuse it then
-//! (RFC 3261 §12.2.2). Most of these requests are keys, and none may be lost or change places.
+//! Over UDP, a lost request would be retransmitted after its successor, and the peer would have to reject it (RFC 3261
+//! §12.2.2). Most INFOs carry DTMF digits, which must not be lost or reordered.
 
 use std::collections::VecDeque;
 
@@ -14,12 +14,12 @@ use crate::endpoint::EndpointCore;
 use crate::limits;
 use crate::message::{HeaderName, Method, Request, Response};
 
-/// The INFO requests of a leg that are not answered yet.
+/// A leg's outstanding INFO requests.
 #[derive(Default)]
 pub(super) struct InfoQueue {
-    /// Content-Type and body of those that were not sent.
+    /// Content-Type and body of each unsent request.
     waiting: VecDeque<(String, Bytes)>,
-    /// One was sent, and has no final response.
+    /// An INFO is awaiting its final response.
     is_open: bool,
     /// The early dialog that has early media: an IVR may ask for digits before it answers.
     early: Option<Box<Dialog>>,
@@ -40,7 +40,7 @@ impl LegMachine {
         Ok(())
     }
 
-    /// An INFO of ours has its final response, or none came.
+    /// Called when our INFO gets a final response or times out.
     pub(super) fn on_info_finished(&mut self, core: &EndpointCore) {
         self.infos.is_open = false;
         self.send_next_info(core);
@@ -69,7 +69,7 @@ impl LegMachine {
         if self.infos.is_open || self.infos.waiting.is_empty() {
             return;
         }
-        // This fails only when the call is over, or when the peer leaves many requests unanswered.
+        // Fails only if the call has ended or the peer has too many unanswered requests.
         let Some(mut request) = self.open_info() else {
             return;
         };

@@ -1,4 +1,4 @@
-//! The state of one leg, and what both roles share: in-dialog requests, ending, timers.
+//! The leg state machine: the parts common to UAC and UAS (in-dialog requests, termination, timers).
 
 use super::ending::ByeDelivery;
 use super::info::InfoQueue;
@@ -36,12 +36,11 @@ pub(super) enum Phase {
     Up,
     /// We want to end the leg, but the ACK for our 2xx must come first (RFC 3261 §15).
     EndingOnAck,
-    /// We want to end the leg and wait a moment for the answer to our re-INVITE: if the peer
-    /// answers 481, it needs no BYE.
+    /// We want to end the leg, but briefly wait for the response to our re-INVITE: a 481 makes the BYE unnecessary.
     EndingOnAnswer,
     /// Our BYE is sent and not answered yet.
     Ending,
-    /// The leg has ended. It is kept for a while to answer late messages.
+    /// The leg has ended, and lingers to answer late messages.
     Over,
 }
 
@@ -56,40 +55,40 @@ pub(crate) struct LegMachine {
     pub(super) calling: Option<UacInvite>,
     /// The peer's INVITE or re-INVITE that we have not answered, or whose ACK is missing.
     pub(super) answering: Option<UasInvite>,
-    /// Our last answer, if it can be repeated to see whether the peer is there.
+    /// Our last 200, if it can be resent as a liveness probe.
     pub(super) reminder: Option<OkProbe>,
     /// The peer's UPDATE or PRACK whose offer the owner has not answered.
     pub(super) offered: Option<PendingOffer>,
     pub(super) updating: Option<UpdatePurpose>,
     /// Our provisional responses, if the peer requires reliable ones.
     pub(super) reliable: Option<ReliableProvisionals>,
-    /// The early dialogs that our INVITE has begun.
+    /// The early dialogs created by our INVITE.
     pub(super) early: Vec<EarlyDialog>,
-    /// Headers that say with whom the peer is connected.
+    /// Connected-party identity headers.
     pub(super) identity: Vec<(HeaderName, String)>,
-    /// The peer has not been told them yet.
+    /// `identity` has not been sent to the peer yet.
     pub(super) is_identity_due: bool,
-    /// The user part of the conference to which the leg leads, escaped.
+    /// The escaped user part of the conference focus, if the leg is in a conference.
     pub(super) focus: Option<String>,
     /// The last ACK we sent for a 2xx, and the CSeq it belongs to.
     pub(super) ack: Option<(u32, Bytes)>,
     pub(super) refer: Option<Refer>,
     /// Other dialogs that our INVITE created through forking, with the ACK each got.
     pub(super) forks: Vec<(String, Bytes)>,
-    /// Our SDP and its version before the re-INVITE that waits for its answer.
+    /// Our SDP and its version before the pending re-INVITE, for rollback.
     pub(super) sdp_before: Option<(Option<String>, u64)>,
     pub(super) end_cause: Option<u16>,
     pub(super) requests_open: usize,
     /// Our in-dialog requests that may still lack a final response.
     pub(super) in_flight: Vec<TransactionKey>,
     pub(super) infos: InfoQueue,
-    /// The peer's BYE with our 200 to it, which waits until the end of the leg is committed.
+    /// The peer's BYE and our 200, deferred until the end of the leg is committed.
     held_bye: Option<(TransactionKey, Response)>,
-    /// Our BYE to a phone that may have connected anew.
+    /// Delivery state of our BYE to a phone that may have reconnected.
     pub(super) bye_delivery: Option<ByeDelivery>,
-    /// The ACK for our answer must come soon, because the INVITE's source may be forged.
+    /// Use a short ACK timeout, because the INVITE's source may be spoofed.
     pub(super) ack_hurried: bool,
-    /// Answers the far end's challenges.
+    /// Credentials for the far end's challenges.
     pub(super) credentials: Option<Credentials>,
     /// Set for a leg over a trunk.
     pub(crate) router: Option<TrunkRouter>,
@@ -106,8 +105,7 @@ struct Alarm {
     queued: Option<(u32, Instant)>,
 }
 
-/// Numbers the entries of the timer queue. It never restarts: when a leg moves to another node
-/// and comes back, its old entries must not match.
+/// Timer queue entry IDs. Global, so that stale entries never match when a leg moves to another node and back.
 static ENTRIES: AtomicU32 = AtomicU32::new(0);
 
 impl LegMachine {
@@ -149,6 +147,7 @@ impl LegMachine {
     /// A leg taken over from another node.
     pub(crate) fn imported(dialog: Dialog, epoch: u32, sink: LegSink, core: &EndpointCore) -> Self {
         let mut machine = Self::new(adopt_dialog(dialog, epoch, core), Phase::Up, sink);
+        // The previous owner may have crashed before sending the ACK, so this node must be able to send it.
         if !machine.dialog.acked {
             let cseq = machine.dialog.invite_cseq;
             machine.calling = Some(UacInvite::answered(cseq, true));
@@ -173,8 +172,8 @@ impl LegMachine {
         let update = self.offered.as_ref().map(|(_, request)| request);
         let open = update.or(answering.map(|invite| &invite.request));
         if let Some(open) = open.filter(|_| self.phase == Phase::Up) {
-            // The next owner has not answered this change. The peer will repeat it, and its number
-            // must then count as new.
+            // The next owner will not have answered this request, so the peer's retransmission must count as a new
+            // CSeq.
             let number = open.headers.cseq_number();
             dialog.remote_cseq = number.checked_sub(1);
         }
@@ -191,8 +190,8 @@ impl LegMachine {
             return;
         };
         alarm.due = Some(due);
-        // If an earlier entry is queued already, it is moved on when it fires. So a peer that
-        // keeps postponing a distant deadline cannot fill the queue.
+        // An earlier queued entry is rescheduled when it fires, so a peer that keeps postponing a distant deadline
+        // cannot fill the queue.
         if alarm.queued.is_none_or(|(_, at)| due < at) {
             let entry = ENTRIES.fetch_add(1, Ordering::Relaxed);
             alarm.queued = Some((entry, due));
@@ -200,7 +199,7 @@ impl LegMachine {
         }
     }
 
-    /// Lets a timer fire now, if it is armed.
+    /// Fires a timer now, if it is armed.
     pub(super) fn expire(&mut self, core: &EndpointCore, timer: LegTimer) {
         let alarm = self.alarms.get(timer as usize);
         if alarm.is_some_and(|alarm| alarm.due.is_some()) {
@@ -218,6 +217,7 @@ impl LegMachine {
         let Some(alarm) = self.alarms.get_mut(timer as usize) else {
             return;
         };
+        // Queue entries cannot be cancelled, so superseded ones still fire.
         if alarm.queued.is_none_or(|(queued, _)| queued != entry) {
             return;
         }
@@ -237,6 +237,7 @@ impl LegMachine {
             LegTimer::Glare => self.retry_reinvite(core),
             LegTimer::Refresh => self.refresh_session(core),
             LegTimer::Expire => {
+                // Q.850 cause 102: recovery on timer expiry.
                 self.end_cause = Some(102);
                 self.send_bye(core, LegEndedBy::Lost);
             }
@@ -250,9 +251,9 @@ impl LegMachine {
         }
     }
 
-    /// Our Contact. It names the conference to which the leg leads, so that the peer can pass others on to
-    /// it (RFC 4579 §3.1). All messages of the leg have the same one: some phones take the conference to be
-    /// over when `isfocus` is missing in a later one.
+    /// Our Contact. In a conference it carries the focus URI, so that the peer can refer others to it (RFC 4579 §3.1).
+    /// It is the same in every message of the leg: some phones consider the conference ended if a later message lacks
+    /// `isfocus`.
     pub(super) fn contact(&self, core: &EndpointCore) -> String {
         let theirs = &self.dialog.remote_target.scheme;
         let contact = core.contact(&self.dialog.flow, theirs);
@@ -262,7 +263,8 @@ impl LegMachine {
         }
     }
 
-    /// Puts that Contact on a request if the leg leads to a conference. Others get theirs with the Via.
+    /// Sets the focus Contact on a request if the leg is in a conference. Otherwise the default Contact is added along
+    /// with the Via.
     pub(super) fn set_focus_contact(&self, core: &EndpointCore, request: &mut Request) {
         let has_contact = matches!(request.method, Method::Invite | Method::Update | Method::Notify);
         if has_contact && self.focus.is_some() {
@@ -271,13 +273,14 @@ impl LegMachine {
         }
     }
 
-    /// The flow for our next request. An unanswered INVITE keeps the one it was given.
+    /// The flow for our next request. A pending initial INVITE stays on its original flow.
     pub(super) fn request_flow(&self) -> Flow {
         self.dialog.request_flow(self.router.as_ref().filter(|_| self.phase != Phase::Outgoing))
     }
 
-    /// Puts our Via and Contact on a dialog request and sends it in a new client transaction.
+    /// Adds our Via and Contact to an in-dialog request and sends it in a new client transaction.
     pub(super) fn send_request(&mut self, core: &EndpointCore, request: Request) {
+        // BYE delivery has already chosen a flow, which must not be overridden.
         if request.method != Method::Bye {
             self.follow_reconnect(core);
         }
@@ -286,6 +289,8 @@ impl LegMachine {
 
     pub(super) fn send_request_over(&mut self, core: &EndpointCore, mut request: Request, flow: Flow) {
         self.set_focus_contact(core, &mut request);
+        // Only the first BYE gets the deterministic branch: a retry that reused it would be absorbed as a
+        // retransmission.
         let is_first = self.challenges == 0 && self.is_first_bye_attempt();
         let branch = if request.method == Method::Bye && is_first {
             core.stamp_deterministic(&mut request, self.token, &flow)
@@ -299,8 +304,8 @@ impl LegMachine {
         if core.send_request(&key, request, flow, owner).is_err()
             && let Some(cseq) = cseq
         {
-            // The table is full: act as if no response had come. The leg is locked here, so call
-            // its own method instead of reporting through the endpoint.
+            // The transaction table is full: treat it as a timeout. The leg is locked, so call it directly rather than
+            // through the endpoint.
             self.on_no_response(core, &cseq.method);
         }
     }
@@ -322,21 +327,21 @@ impl LegMachine {
             Method::Update if !response.is_provisional() => {
                 self.on_update_response(core, response);
             }
-            // After a PRACK the final response to the INVITE decides.
+            // The outcome is determined by the INVITE's final response.
             Method::Cancel | Method::Ack | Method::Prack => {}
             _ if response.is_provisional() => {}
-            // A phone that takes no report still has its call (RFC 5057 §5.1).
+            // A failed NOTIFY does not end the call (RFC 5057 §5.1).
             Method::Notify => self.requests_open = self.requests_open.saturating_sub(1),
             _ => {
                 self.requests_open = self.requests_open.saturating_sub(1);
-                // The peer may connect anew, so the leg goes on.
+                // A locally generated 503 does not end the leg, since the peer may reconnect.
                 let is_ours = response.status == 503 && response.reason == UNDELIVERED;
                 let status = if is_ours { 408 } else { response.status };
                 if self.phase == Phase::Up {
                     self.emit(LegEvent::Replied { status });
                 }
-                // Some phones answer every OPTIONS as if it belonged to no call. So a 481 to it ends
-                // nothing: the owner asks by a re-INVITE.
+                // Some phones treat every OPTIONS as out of dialog, so a 481 to it does not end the leg: the owner
+                // verifies with a re-INVITE.
                 if (&cseq.method, response.status) != (&Method::Options, 481) {
                     self.end_if_dialog_gone(core, response.status);
                 }
@@ -367,8 +372,8 @@ impl LegMachine {
         }
     }
 
-    /// Ends the leg if the response says that the dialog is gone: 481 or 408 to an in-dialog
-    /// request (RFC 3261 §12.2.1.2). After a 481 no BYE is sent, since the peer itself said so.
+    /// Ends the leg on 481 or 408 to an in-dialog request (RFC 3261 §12.2.1.2). No BYE is sent after a 481, since the
+    /// peer has already dropped the dialog.
     pub(super) fn end_if_dialog_gone(&mut self, core: &EndpointCore, status: u16) {
         if self.phase != Phase::Up {
             return;
@@ -398,11 +403,12 @@ impl LegMachine {
             // already ended.
             return core.respond(key, &response_to(request, 481, "", None));
         }
-        // After a refusal, the PRACK for an earlier response may still come (RFC 3262 §3).
+        // A PRACK for an earlier provisional response may still arrive after a rejection (RFC 3262 §3).
         if self.phase == Phase::Over && request.method != Method::Prack {
             let status = if request.method == Method::Bye { 200 } else { 481 };
             return core.respond(key, &response_to(request, status, "", None));
         }
+        // BYE is exempt, so that a flooded dialog can still be ended.
         if request.method != Method::Bye && !self.check_rate_limit(core) {
             let busy = response_to(request, 503, "", None).with_header(HeaderName::RetryAfter, "1");
             return core.respond(key, &busy);
@@ -430,8 +436,7 @@ impl LegMachine {
         }
     }
 
-    /// Takes one message from the peer's allowance within the dialog. If none is left, counts a
-    /// drop and returns false.
+    /// Charges one message to the dialog's rate limit. If it is exhausted, counts a drop and returns false.
     pub(super) fn check_rate_limit(&mut self, core: &EndpointCore) -> bool {
         let left = self.allowance.take(Instant::now());
         if !left {
@@ -440,7 +445,7 @@ impl LegMachine {
         left
     }
 
-    /// True when Call-ID and the peer's tag are those of this dialog.
+    /// Whether the Call-ID and From tag match this dialog.
     pub(super) fn is_from_peer(&self, request: &Request) -> bool {
         let headers = &request.headers;
         let known = !self.dialog.remote_tag.is_empty();
@@ -448,7 +453,7 @@ impl LegMachine {
             && (!known || headers.from_tag() == Some(self.dialog.remote_tag.as_str()))
     }
 
-    /// Drops the transactions of a leg that is given up without telling the peer.
+    /// Abandons the leg's server transactions without notifying the peer.
     pub(super) fn drop_transactions(&mut self, core: &EndpointCore) {
         if let Some(answering) = self.answering.take() {
             core.table.abandon(&answering.key);
@@ -466,6 +471,7 @@ impl LegMachine {
 
     fn on_bye(&mut self, core: &EndpointCore, key: &TransactionKey, request: &Request) {
         let ok = response_to(request, 200, "", None);
+        // If this node crashes before the end is committed, the peer retransmits its unanswered BYE to the next owner.
         if self.phase == Phase::Up && core.byes_wait {
             self.held_bye = Some((key.clone(), ok));
             self.arm(core, LegTimer::HeldBye, core.intervals.scale(limits::BYE_HELD));
@@ -478,7 +484,7 @@ impl LegMachine {
         }
         self.reject_pending(core, 487);
         if self.phase == Phase::Outgoing {
-            // The callee ended an early dialog. The final response to the INVITE decides.
+            // The callee ended an early dialog. The INVITE's final response determines the outcome.
             return;
         }
         let (by, q850) = match self.phase {
@@ -488,7 +494,7 @@ impl LegMachine {
         self.finish(core, LegEvent::Ended { by, q850 });
     }
 
-    /// The end told by the peer's BYE is committed: send the 200 that waits for it.
+    /// Sends the deferred 200 to the peer's BYE, now that the end of the call is committed.
     pub(super) fn confirm_end(&mut self, core: &EndpointCore) {
         if let Some((key, ok)) = self.held_bye.take() {
             core.respond(&key, &ok);
@@ -543,16 +549,14 @@ impl LegMachine {
         }
     }
 
-    /// Sends the BYE. If the peer does not respond any more, the end is reported to the owner at
-    /// once.
+    /// Sends the BYE. If the peer is lost, the end is reported to the owner immediately.
     pub(super) fn send_bye(&mut self, core: &EndpointCore, by: LegEndedBy) {
         if matches!(self.phase, Phase::Ending | Phase::Over) {
             return;
         }
         self.reject_pending(core, 487);
         if self.calling.as_ref().is_some_and(UacInvite::is_answered) {
-            // The peer waits for this ACK; without it, it would go on repeating the 2xx after our
-            // BYE.
+            // Without this ACK the peer would keep retransmitting its 2xx after our BYE.
             self.send_ack(core, None);
         }
         self.phase = Phase::Ending;
@@ -568,19 +572,21 @@ impl LegMachine {
         self.finish(core, LegEvent::Ended { by, q850 });
     }
 
-    /// Ends the leg with its last event. The leg stays for a while to answer late messages.
+    /// Ends the leg and emits its final event. The leg lingers to answer late messages.
     pub(super) fn finish(&mut self, core: &EndpointCore, event: LegEvent) {
         if self.phase == Phase::Over {
             return;
         }
         self.phase = Phase::Over;
-        // Without a REFER that is unanswered, this does nothing.
+        // No-op unless a REFER is pending.
         let _ = self.answer_refer(core, 481);
         self.reject_pending_offer(core, 487);
         self.answering = None;
         self.reminder = None;
         self.dialog.local_sdp = None;
         self.dialog.remote_sdp = None;
+        // `DeferredByeOk` and `ByeUnanswered` stay armed, because a BYE in either direction can outlast the final
+        // event.
         for timer in [
             LegTimer::RetransmitOk,
             LegTimer::AckOverdue,
@@ -601,8 +607,7 @@ impl LegMachine {
     }
 }
 
-/// Limits what a peer may send within one dialog. Every such message may become an event for the
-/// leg's owner, whose channel is unbounded.
+/// Rate-limits a peer's in-dialog messages. Each may become an event for the leg's owner, whose channel is unbounded.
 struct Allowance {
     /// In thousandths of a message, so that slow refilling is not rounded away.
     left: u64,
@@ -631,8 +636,8 @@ impl Allowance {
     }
 }
 
-/// A dialog of another owner as this node continues it. If another node holds our address in it, the
-/// peer's connection to that node is still of use.
+/// Adapts another owner's dialog to this node. If another node holds our address in it, the peer's connection to that
+/// node remains usable.
 pub(super) fn adopt_dialog(dialog: Dialog, epoch: u32, core: &EndpointCore) -> Dialog {
     let flow = dialog.flow;
     let mut dialog = dialog.into_resumed(epoch);

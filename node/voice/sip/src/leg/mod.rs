@@ -1,15 +1,15 @@
-//! A leg: one INVITE dialog of ours with one phone or trunk, as its owner sees it.
+//! A leg: one INVITE dialog with a phone or trunk, as seen by its owner.
 //!
-//! The owner drives a [`Leg`] with commands and receives [`LegEvent`]s through the sink it gave.
-//! The leg handles everything SIP needs in between (retransmission, provisional responses, glare,
-//! forks, session timers); the owner makes every decision (answer, ACK, hold).
+//! The owner drives a [`Leg`] with commands and receives [`LegEvent`]s through its sink. The leg handles the SIP
+//! mechanics (retransmission, provisional responses, glare, forking, session timers); the owner makes every decision
+//! (answer, ACK, hold).
 //!
-//! Invariants: every leg ends with exactly one of `Failed`, `Cancelled`, `Timeout`, `Ended`;
-//! events come in order; a 2xx is acknowledged only on command, except for further forks,
-//! cancelled calls and re-INVITEs that carried our offer.
+//! Invariants: every leg ends with exactly one of `Failed`, `Cancelled`, `Timeout`, `Ended`; events are delivered in
+//! order; a 2xx is acknowledged only on command, except for additional forks, cancelled calls and re-INVITEs that
+//! carried our offer.
 //!
-//! RFC 3261 §§13–15, RFC 3262 (PRACK), RFC 3311 (UPDATE), RFC 3515 (REFER), RFC 3891 (Replaces),
-//! RFC 4028 (session timers), RFC 6086 (INFO).
+//! RFC 3261 §§13–15, RFC 3262 (PRACK), RFC 3311 (UPDATE), RFC 3515 (REFER), RFC 3891 (Replaces), RFC 4028 (session
+//! timers), RFC 6086 (INFO).
 
 mod challenge;
 mod early_media;
@@ -44,12 +44,11 @@ use std::sync::Arc;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LegEndedBy {
-    /// We did, on command.
+    /// Hung up locally by the owner.
     Us,
-    /// The peer sent BYE, or a 481 because it does not know the dialog any more.
+    /// The peer sent BYE, or 481 because it no longer knows the dialog.
     Peer,
-    /// The peer does not respond any more: no ACK, no PRACK, no session refresh, or 408 to a request
-    /// of ours.
+    /// The peer stopped responding: no ACK, no PRACK, no session refresh, or 408 to one of our requests.
     Lost,
 }
 
@@ -66,19 +65,18 @@ pub enum LegEvent {
     },
     /// UAC: the peer's network has sent P-Early-Media (RFC 5009).
     EarlyMedia {
-        /// Whether the peer's early media is meant to be heard.
+        /// Whether the peer's early media should be played.
         authorised: bool,
     },
-    /// UAC: the first 2xx. The peer repeats it until `ack` is called.
+    /// UAC: the first 2xx. The peer retransmits it until `ack` is called.
     Answered {
         /// The SDP answer, or the offer when our INVITE had none.
         sdp: Option<String>,
         remote_tag: String,
         contact: Uri,
     },
-    /// UAC: a 2xx that crossed our CANCEL; it is acknowledged. Reported only if
-    /// [`InviteSpec::keeps_crossed`] is set. The owner ends the leg; otherwise it ends by itself
-    /// after a few seconds.
+    /// UAC: a 2xx crossed our CANCEL and has been acknowledged. Reported only if [`InviteSpec::reports_crossed`] is
+    /// set. Unless the owner ends the leg, it ends automatically after a few seconds.
     Crossed {
         /// The SDP answer.
         sdp: Option<String>,
@@ -88,9 +86,9 @@ pub enum LegEvent {
         /// The SDP answer, when our 2xx carried the offer.
         sdp: Option<String>,
     },
-    /// UAS: the ACK for our 2xx has come once more, after `remind`.
+    /// UAS: the peer acknowledged our 2xx again, in response to [`Leg::probe_with_ok`].
     Reacknowledged,
-    /// UAC: a final refusal; also 487 after `cancel`. The leg is over.
+    /// UAC: a final error response, including 487 after `cancel`. The leg has ended.
     Failed {
         /// Status, 300 to 699.
         status: u16,
@@ -100,20 +98,20 @@ pub enum LegEvent {
         /// Q.850 cause of the Reason header.
         q850: Option<u16>,
     },
-    /// UAC: a redirection (RFC 3261 §21.3) that names other addresses. The leg is over.
+    /// UAC: a redirect with alternative targets (RFC 3261 §21.3). The leg has ended.
     Redirected {
         /// Status, 300 to 399.
         status: u16,
-        /// The addresses, best first.
+        /// The targets, in order of preference.
         contacts: Vec<Uri>,
     },
-    /// The peer asks to change the session. Answer with `accept_reinvite` or `reject_reinvite`.
+    /// The peer wants to modify the session. Respond with `accept_reinvite` or `reject_reinvite`.
     Reinvited {
-        /// The offer; `None` asks us for one.
+        /// The SDP offer; `None` if the peer expects one from us.
         sdp: Option<String>,
     },
-    /// The peer offers another session before the call is answered. Answer with `accept_reinvite` or
-    /// `reject_reinvite`, at once: our 2xx waits for that.
+    /// The peer sent a new offer before the call was answered. Respond immediately with `accept_reinvite` or
+    /// `reject_reinvite`: our 2xx is blocked until then.
     EarlyOffer { sdp: String },
     /// Our re-INVITE was answered with 2xx.
     ReinviteAnswered {
@@ -122,31 +120,31 @@ pub enum LegEvent {
     },
     /// Our re-INVITE was refused and the session is unchanged.
     ReinviteFailed {
-        /// Status; 408 when no answer came in time, 491 also when we have answered an offer of the
-        /// peer meanwhile. A new offer may then follow.
+        /// 408 on timeout; 491 also if we answered an offer from the peer in the meantime, in which case a new offer
+        /// may be sent.
         status: u16,
     },
-    /// The peer has a new address or transport. Precedes the event of the request that showed it.
+    /// The peer's address or transport changed. Precedes the event for the request that revealed it.
     Moved,
     /// An INFO request; it was answered 200.
     Info { content_type: String, body: Bytes },
-    /// The peer asks for a transfer (REFER). Answer with `answer_refer` or `report_refer`.
+    /// The peer requests a transfer (REFER). Respond with `answer_refer` or `notify_refer`.
     Referred {
-        /// Number of the request, for reports on the transfer.
+        /// The REFER's CSeq, which identifies it in NOTIFYs.
         request: u32,
-        /// The address that the other party is to be connected with.
+        /// The transfer target.
         to: Uri,
-        /// The dialog with that party, if the peer has talked with it already.
+        /// The dialog to replace, in an attended transfer.
         replaces: Option<Replaces>,
     },
-    /// The final response to an `info` or `options` of ours. 408 when none came, or when no
-    /// connection leads to the peer; then the leg goes on.
+    /// The final response to our INFO or OPTIONS. 408 on timeout, or if there is no connection to the peer; the leg
+    /// survives the latter.
     Replied { status: u16 },
-    /// UAS: the peer cancelled before we answered. The leg is over.
+    /// UAS: the peer cancelled before we answered. The leg has ended.
     Cancelled,
-    /// UAS: no ACK came for our 2xx in 64·T1. BYE is sent; `Ended` follows.
+    /// UAS: our 2xx was not acknowledged within 64·T1. BYE is sent; `Ended` follows.
     AckTimeout,
-    /// UAC: no answer to the INVITE came in time. The leg is over.
+    /// UAC: the INVITE timed out. The leg has ended.
     Timeout,
     Ended {
         by: LegEndedBy,
@@ -155,14 +153,14 @@ pub enum LegEvent {
     },
 }
 
-/// Receives the events of a leg. It is called with the leg locked: it must only pass the event
-/// on (into a channel or mailbox), never block and never call the leg.
+/// Receives a leg's events. Called with the leg locked, so it must only forward the event (to a channel or mailbox),
+/// never block and never call into the leg.
 pub type LegSink = Arc<dyn Fn(LegToken, LegEvent) + Send + Sync>;
 
 #[must_use]
 pub fn channel_sink(sender: tokio::sync::mpsc::UnboundedSender<(LegToken, LegEvent)>) -> LegSink {
     Arc::new(move |token, event| {
-        // If the owner is gone, nobody needs the event.
+        // The owner may have dropped its receiver.
         let _ = sender.send((token, event));
     })
 }
@@ -170,17 +168,17 @@ pub fn channel_sink(sender: tokio::sync::mpsc::UnboundedSender<(LegToken, LegEve
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum LegError {
-    /// The leg is not on this node, or not any more.
+    /// The leg is not, or no longer, on this node.
     #[error("no such leg")]
     Gone,
     #[error("not allowed in the current leg state")]
     WrongState,
-    /// Another INVITE or request of the same kind is not finished.
+    /// Another INVITE or request of the same kind is in progress.
     #[error("another transaction is in progress")]
     Busy,
 }
 
-/// A handle on one leg; cheap to clone, and useless once the leg is over.
+/// A handle to a leg; cheap to clone, and inert once the leg has ended.
 #[derive(Clone)]
 pub struct Leg {
     pub(crate) token: LegToken,
@@ -203,15 +201,14 @@ impl Leg {
         self.if_present(|machine| act(machine, &self.core)).ok_or(LegError::Gone)?
     }
 
-    /// Runs `act` with the leg locked; `None` if the leg is gone.
+    /// Runs `f` with the leg locked; `None` if the leg is gone.
     fn if_present<T>(&self, act: impl FnOnce(&mut LegMachine) -> T) -> Option<T> {
         let cell = self.core.leg(self.token)?;
         Some(act(&mut cell.lock()))
     }
 
-    /// UAS: sends a provisional response, 101 to 199. If the peer requires reliable ones, it is
-    /// repeated until the peer acknowledges it, and may be sent later, or not at all without the SDP
-    /// that [`Leg::needs_offer`] asks for.
+    /// UAS: sends a provisional response, 101 to 199. If the peer requires 100rel, it is retransmitted until PRACKed,
+    /// and may be delayed, or skipped if it lacks the SDP that [`Leg::needs_offer`] requires.
     pub fn ring(&self, status: u16, sdp: Option<String>) -> Result<(), LegError> {
         self.with(|machine, core| machine.ring(core, status, sdp))
     }
@@ -222,31 +219,31 @@ impl Leg {
         self.if_present(|machine| machine.needs_offer()).unwrap_or(false)
     }
 
-    /// Says with whom the peer is connected, by these headers. They stand in our responses to its
-    /// INVITE. If the call is up, and the peer allows UPDATE, it is told at once.
+    /// Sets the connected-party identity headers. They are included in our responses to the INVITE, or sent immediately
+    /// if the call is up and the peer allows UPDATE.
     pub fn set_connected_identity(&self, identity: Vec<(HeaderName, String)>) {
         self.if_present(|machine| machine.set_connected_identity(&self.core, identity));
     }
 
-    /// Says that the leg leads to a conference, which the peer reaches by this user part. Our Contact names
-    /// it from now on.
+    /// Marks the leg as connected to a conference reachable at this user part. Our Contact advertises the focus from
+    /// now on.
     pub fn set_conference_focus(&self, user: &str) {
         self.if_present(|machine| machine.focus = Some(escape_user(user)));
     }
 
-    /// UAS: answers 200; repeated until the ACK comes.
+    /// UAS: answers with 200, retransmitted until the ACK arrives.
     pub fn answer(&self, sdp: String) -> Result<(), LegError> {
         self.with(|machine, core| machine.answer(core, sdp))
     }
 
-    /// UAS: says that the source of the INVITE may be forged. Our answer then waits for its ACK, or
-    /// for a PRACK before it, no longer than [`ACK_HURRIED`](crate::limits::ACK_HURRIED).
+    /// UAS: caps the wait for the ACK, or a preceding PRACK, at
+    /// [`SHORT_ACK_TIMEOUT`](crate::limits::SHORT_ACK_TIMEOUT). For INVITEs whose source may be spoofed.
     pub fn shorten_ack_timeout(&self) {
         self.if_present(|machine| machine.ack_hurried = true);
     }
 
-    /// UAS: our answer waits no longer for its ACK, or for a PRACK before it. The leg ends as if that time had run
-    /// out. Does nothing if neither is awaited.
+    /// UAS: stops waiting for the ACK, or a preceding PRACK, and ends the leg as if it had timed out. No-op if neither
+    /// is pending.
     pub fn expire_ack_timeout(&self) {
         self.if_present(|machine| {
             machine.expire(&self.core, LegTimer::AckOverdue);
@@ -254,25 +251,23 @@ impl Leg {
         });
     }
 
-    /// UAS, taken over: like [`Leg::answer`], for a caller who may have an answer from the old
-    /// owner already. The answer is sent once, and a re-INVITE may follow at once.
+    /// UAS, after failover: like [`Leg::answer`], for a caller that may already have the previous owner's 200. It is
+    /// sent only once, and a re-INVITE may follow immediately.
     pub fn answer_once(&self, sdp: String) -> Result<(), LegError> {
         self.with(|machine, core| machine.answer_once(core, sdp))
     }
 
-    /// UAS, taken over: the old owner answered the INVITE with this SDP, and the caller
-    /// acknowledged it.
+    /// UAS, after failover: records that the previous owner answered with this SDP and the caller acknowledged it.
     pub fn restore_answered(&self, sdp: String) -> Result<(), LegError> {
         self.with(|machine, core| machine.restore_answered(core, sdp))
     }
 
-    /// UAS: refuses the INVITE with 300 to 699. `Ended{by: Us}` follows at once.
+    /// UAS: rejects the INVITE with 300 to 699. `Ended{by: Us}` follows immediately.
     pub fn reject(&self, status: u16, reason: &str, headers: &[(HeaderName, String)]) -> Result<(), LegError> {
         self.with(|machine, core| machine.reject(core, status, reason, headers))
     }
 
-    /// From now on, answers challenges to our requests with these credentials. A leg that was taken
-    /// over or comes from the peer has none by itself.
+    /// Sets the credentials for challenges to our requests. Restored and inbound legs start without any.
     pub fn authenticate_as(&self, credentials: Credentials) {
         self.if_present(|machine| machine.credentials = Some(credentials));
     }
@@ -287,17 +282,16 @@ impl Leg {
         self.with(|machine, core| machine.ack(core, sdp))
     }
 
-    /// UAC, taken over: the old owner has surely acknowledged the 2xx. Sends nothing unless the
-    /// peer repeats its 2xx.
+    /// UAC, after failover: records that the previous owner definitely acknowledged the 2xx. Sends nothing unless the
+    /// peer retransmits it.
     pub fn restore_acknowledged(&self) -> Result<(), LegError> {
         self.with(|machine, core| machine.restore_acknowledged(core))
     }
 
-    /// UAC: cancels the INVITE; waits for a provisional response first if none came.
+    /// UAC: cancels the INVITE, first waiting for a provisional response if there has been none.
     ///
-    /// `Failed` follows, with 487 or the status the peer sent. If a 2xx crosses the CANCEL, it is
-    /// acknowledged and ended and also reported as `Failed` with 487, unless the INVITE asked for
-    /// [`LegEvent::Crossed`].
+    /// `Failed` follows, with 487 or the status the peer sent. If a 2xx crosses the CANCEL, it gets ACK and BYE and is
+    /// also reported as `Failed` with 487, unless the INVITE asked for [`LegEvent::Crossed`].
     ///
     /// # Errors
     /// [`LegError`] when the INVITE was answered or the leg is gone.
@@ -305,8 +299,7 @@ impl Leg {
         self.with(|machine, core| machine.cancel(core, None))
     }
 
-    /// UAC: gives up a far end that has sent nothing at all so far, not even a 100; `Timeout` follows. Does
-    /// nothing if it was heard.
+    /// UAC: gives up if the far end has not responded at all, not even with 100; `Timeout` follows. Otherwise a no-op.
     pub fn abort_if_no_response(&self) -> Result<(), LegError> {
         self.with(|machine, core| {
             machine.abort_if_no_response(core);
@@ -319,26 +312,26 @@ impl Leg {
         self.with(|machine, core| machine.bye(core, q850))
     }
 
-    /// Says that the end told by the peer's BYE is committed: the BYE is answered now. Matters
-    /// only with [`EndpointConfig::byes_wait`](crate::endpoint::EndpointConfig::byes_wait).
+    /// Sends the deferred 200 to the peer's BYE, once the end of the call is committed. Only relevant with
+    /// [`EndpointConfig::defer_bye_response`](crate::endpoint::EndpointConfig::defer_bye_response).
     pub fn confirm_end(&self) {
         // A leg that is gone has answered its BYE already.
         self.if_present(|machine| machine.confirm_end(&self.core));
     }
 
-    /// Sends a re-INVITE, with an offer or asking for one. It is tried again after 491 and 500.
+    /// Sends a re-INVITE, with or without an offer. Retried after 491 and 500.
     ///
     /// # Errors
-    /// [`LegError::Busy`] when another INVITE is under way in either direction.
+    /// [`LegError::Busy`] when another INVITE is in progress in either direction.
     pub fn reinvite(&self, sdp: Option<String>) -> Result<(), LegError> {
         self.with(|machine, core| machine.reinvite(core, sdp))
     }
 
-    /// The same over another flow, which the dialog keeps. The Contact tells the peer our new address (RFC 3261
+    /// Like [`Leg::reinvite`], but moves the dialog to another flow. The Contact carries our new address (RFC 3261
     /// §12.2.1.1).
     ///
     /// # Errors
-    /// As for [`Leg::reinvite`]; the dialog keeps its old flow then.
+    /// As for [`Leg::reinvite`]; the dialog then stays on its old flow.
     pub fn reinvite_over(&self, flow: Flow, sdp: String) -> Result<(), LegError> {
         self.with(|machine, core| {
             let before = std::mem::replace(&mut machine.dialog.flow, flow);
@@ -355,10 +348,9 @@ impl Leg {
         self.with(|machine, core| machine.move_to(core, flow, target))
     }
 
-    /// Checks whether the peer still knows the dialog, by an early session refresh (RFC 4028
-    /// §7.4). If it does not, it answers 481, and `Ended` follows. Does nothing if no session
-    /// timer was agreed, because the peer would not expect a refresh, or while another offer is
-    /// open.
+    /// Checks whether the peer still knows the dialog with an early session refresh (RFC 4028 §7.4). If not, it answers
+    /// 481 and `Ended` follows. No-op while another offer is pending, or if no session timer was negotiated, since the
+    /// peer would not expect a refresh.
     ///
     /// # Errors
     /// [`LegError`] outside a confirmed dialog.
@@ -377,15 +369,15 @@ impl Leg {
         self.if_present(|machine| machine.has_pending_reinvite()).unwrap_or(false)
     }
 
-    /// Refuses the peer's re-INVITE or UPDATE; the session stays as it was.
+    /// Rejects the peer's re-INVITE or UPDATE, leaving the session unchanged.
     pub fn reject_reinvite(&self, status: u16) -> Result<(), LegError> {
         self.with(|machine, core| machine.reject_reinvite(core, status))
     }
 
-    /// Sends an INFO as soon as those before it are answered; `Replied` follows.
+    /// Queues an INFO, sent once the earlier ones are answered; `Replied` follows.
     ///
     /// # Errors
-    /// [`LegError`] outside a confirmed dialog or early media, or with too many requests waiting.
+    /// [`LegError`] outside a confirmed dialog or early media, or with too many requests pending.
     pub fn send_info(&self, content_type: &str, body: impl Into<Bytes>) -> Result<(), LegError> {
         let body = body.into();
         self.with(|machine, core| machine.send_info(core, content_type, body))
@@ -396,11 +388,11 @@ impl Leg {
         self.with(|machine, core| machine.answer_refer(core, status))
     }
 
-    /// Tells the peer how the transfer goes that its REFER with this number asked for: 100 while
-    /// phones ring, then the final status. Before the first report the REFER is answered 202.
+    /// Notifies the peer of the progress of the transfer requested by the REFER with this CSeq: 100 while ringing, then
+    /// the final status. The REFER is answered with 202 before the first NOTIFY.
     ///
     /// # Errors
-    /// [`LegError`] outside a confirmed dialog, or with too many requests waiting.
+    /// [`LegError`] outside a confirmed dialog, or with too many requests pending.
     pub fn notify_refer(&self, request: u32, status: u16) -> Result<(), LegError> {
         self.with(|machine, core| machine.notify_refer(core, request, status))
     }
@@ -413,21 +405,21 @@ impl Leg {
         self.with(|machine, core| machine.send_options(core))
     }
 
-    /// True if the peer has said what it takes, as phones do: it answers OPTIONS, if only by 405. Others may not expect
-    /// one: a machine that follows a script ends its call when another message comes than the next one of the script.
+    /// Whether the peer advertised its capabilities, as phones do; it then answers OPTIONS, if only with 405. Other
+    /// peers may not expect one: a scripted UA aborts its call on any unexpected message.
     #[must_use]
     pub fn supports_options(&self) -> bool {
         self.if_present(|machine| machine.dialog.peer_options).unwrap_or(false)
     }
 
-    /// UAS: true if [`Leg::probe_with_ok`] is possible: over UDP, for a peer that may not expect OPTIONS. Not after a re-INVITE
-    /// of ours, and not for a leg that was taken over.
+    /// UAS: whether [`Leg::probe_with_ok`] is available: over UDP, for a peer that may not expect OPTIONS. Not after
+    /// our own re-INVITE, nor after failover.
     #[must_use]
     pub fn can_probe_with_ok(&self) -> bool {
         self.if_present(|machine| machine.can_probe_with_ok()).unwrap_or(false)
     }
 
-    /// UAS: repeats our answer, which the peer has acknowledged. If it is still there, it probably does so again, and
+    /// UAS: resends our already acknowledged 200 as a liveness probe. A live peer will probably repeat its ACK, and
     /// `Reacknowledged` follows.
     ///
     /// # Errors
@@ -436,7 +428,7 @@ impl Leg {
         self.with(|machine, core| machine.probe_with_ok(core))
     }
 
-    /// Ends a leg whose peer does not respond any more; `Ended{by: Lost}` follows.
+    /// Ends a leg whose peer has stopped responding; `Ended{by: Lost}` follows.
     ///
     /// # Errors
     /// [`LegError`] outside a confirmed dialog.
@@ -444,8 +436,7 @@ impl Leg {
         self.with(|machine, core| machine.end_as_lost(core))
     }
 
-    /// UAC: true once any response to our INVITE came, even a 100; also true when the leg is
-    /// gone.
+    /// UAC: true once our INVITE has had any response, even a 100; also true when the leg is gone.
     #[must_use]
     pub fn has_response(&self) -> bool {
         self.if_present(|machine| machine.has_response()).unwrap_or(true)
@@ -462,13 +453,13 @@ impl Leg {
         self.if_present(|machine| machine.flow_in_use())?
     }
 
-    /// The dialog as it is now, for a checkpoint; `None` before one exists.
+    /// A snapshot of the dialog for checkpointing; `None` before one exists.
     #[must_use]
     pub fn dialog(&self) -> Option<Dialog> {
         self.if_present(|machine| machine.snapshot())?
     }
 
-    /// Drops the leg without telling the peer, for example because another node took it over.
+    /// Drops the leg without notifying the peer, for example because another node took it over.
     pub fn detach(&self) {
         self.if_present(|machine| machine.drop_transactions(&self.core));
         self.core.remove_leg(self.token);

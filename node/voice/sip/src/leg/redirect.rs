@@ -43,6 +43,7 @@ impl LegMachine {
             return false;
         };
         redirects.tried += 1;
+        // With a route set, the first hop is still the proxy.
         if dialog.route_set.is_empty() {
             dialog.flow = flow;
         }

@@ -1,5 +1,5 @@
-//! The peer's REFER, and the reports on the transfer it asks for (RFC 3515). A peer that wants no
-//! reports says so in Refer-Sub (RFC 4488).
+//! Inbound REFER and the NOTIFYs that report transfer progress (RFC 3515). The peer can opt out of them with Refer-Sub
+//! (RFC 4488).
 
 use super::machine::{LegMachine, Phase};
 use super::uas::final_response;
@@ -9,9 +9,9 @@ use crate::message::{HeaderName, Method, NameAddr, Replaces, Request, reason_phr
 use crate::transaction::TransactionKey;
 use std::sync::Arc;
 
-/// The last REFER of the peer.
+/// The peer's most recent REFER.
 pub(super) struct Refer {
-    /// Its CSeq, which the reports name.
+    /// Its CSeq, used as the event ID in NOTIFYs.
     number: u32,
     /// The request, while it is unanswered.
     pub(super) open: Option<(TransactionKey, Arc<Request>)>,
@@ -26,7 +26,7 @@ impl LegMachine {
             return answer(481);
         }
         match &self.refer {
-            // The leg's old owner accepted it, and died before the peer knew.
+            // The previous owner accepted it, but crashed before the peer got the 202.
             Some(last) if last.number == number => return answer(202),
             Some(last) if last.open.is_some() => return answer(491),
             _ => {}
@@ -71,7 +71,7 @@ impl LegMachine {
         let own = self.refer.as_ref().filter(|refer| refer.number == number);
         let wants_reports = own.is_none_or(|refer| refer.wants_reports);
         if own.is_some_and(is_open) {
-            // A peer without reports learns of a failure only here.
+            // Without a subscription, the response is the only way to report a failure.
             let is_refused = !wants_reports && status >= 300;
             self.answer_refer(core, if is_refused { status } else { 202 })?;
         }

@@ -1,4 +1,4 @@
-//! Our re-INVITEs: answers, refusals, and glare (RFC 3261 §14.1).
+//! Outbound re-INVITEs: responses, retries and glare (RFC 3261 §14.1).
 
 use super::machine::{LegMachine, Phase};
 use super::uac::UacInvite;
@@ -24,7 +24,7 @@ impl LegMachine {
     }
 
     pub(super) fn start_reinvite(&mut self, core: &EndpointCore, sdp: Option<String>, refresh: bool) {
-        // The peer would not expect an answer to its own INVITE any more.
+        // The peer would no longer expect a 200 to its own INVITE.
         self.reminder = None;
         let before = (self.dialog.local_sdp.clone(), self.dialog.sdp_version);
         let had_offer = sdp.is_some();
@@ -48,12 +48,14 @@ impl LegMachine {
             return;
         };
         let (had_offer, refresh) = (calling.had_offer, calling.refresh);
+        // Otherwise the 2xx carries the peer's offer, and the ACK must wait for the owner's answer.
         if had_offer || refresh {
             self.send_ack(core, None);
         }
         if !refresh && self.phase == Phase::Up {
             self.emit(LegEvent::ReinviteAnswered { sdp });
         }
+        // An identity UPDATE may have been deferred while the re-INVITE was in progress.
         self.send_identity_update(core);
     }
 
@@ -71,6 +73,8 @@ impl LegMachine {
         let Some(calling) = &mut self.calling else {
             return;
         };
+        // Both are transient: 491 is glare, and 500 may mean that the peer is still processing an earlier INVITE (RFC
+        // 3261 §14.2).
         let retry = (longer || matches!(response.status, 491 | 500)) && calling.attempts < limits::GLARE_RETRIES_MAX;
         if retry {
             calling.attempts += 1;
@@ -80,6 +84,7 @@ impl LegMachine {
         }
         let refresh = calling.refresh;
         self.calling = None;
+        // A failed re-INVITE leaves the session unchanged (RFC 3261 §14.1).
         if let Some((sdp, version)) = self.sdp_before.take() {
             self.dialog.local_sdp = sdp;
             self.dialog.sdp_version = version;
@@ -92,7 +97,7 @@ impl LegMachine {
         self.send_identity_update(core);
     }
 
-    /// How long to wait before a refused change is asked for again.
+    /// The back-off before retrying a rejected request.
     pub(super) fn retry_delay(&self, core: &EndpointCore, response: &Response) -> Duration {
         let wait = match (response.status, response.headers.retry_after()) {
             (422, _) => Duration::ZERO,
@@ -109,7 +114,7 @@ impl LegMachine {
             return;
         }
         if self.answering.is_some() || self.offered.is_some() {
-            // The peer's change came first: ours follows when that one is finished.
+            // The peer's offer came first; retry once it completes.
             return self.arm(core, LegTimer::Glare, core.intervals.t1);
         }
         let Some(calling) = &mut self.calling else {
@@ -119,8 +124,8 @@ impl LegMachine {
             return;
         };
         if calling.had_offer && request.sdp() != self.dialog.local_sdp {
-            // We have answered an offer of the peer meanwhile. Ours is older than that answer, and
-            // the peer would ignore it (RFC 3264 §8), so the owner has to make a new one.
+            // We answered an offer from the peer in the meantime. Ours is now stale and would be ignored (RFC 3264 §8),
+            // so the owner must create a new one.
             let refresh = calling.refresh;
             (self.calling, self.sdp_before) = (None, None);
             if !refresh {
@@ -128,6 +133,7 @@ impl LegMachine {
             }
             return self.send_identity_update(core);
         }
+        // The retry is a new transaction, and other requests may have advanced the CSeq during the back-off.
         self.dialog.local_cseq += 1;
         self.dialog.invite_cseq = self.dialog.local_cseq;
         let cseq = self.dialog.local_cseq;
@@ -137,12 +143,12 @@ impl LegMachine {
         self.send_invite(core, request);
     }
 
-    /// True while an INVITE or an offer is under way in either direction.
+    /// Whether an INVITE or offer is in progress in either direction.
     pub(super) fn is_busy(&self) -> bool {
         self.calling.is_some() || self.answering.is_some() || self.offered.is_some()
     }
 
-    /// True while our re-INVITE waits for its answer.
+    /// True while our re-INVITE awaits its final response.
     pub(super) fn awaits_answer(&self) -> bool {
         let calling = self.calling.as_ref();
         calling.is_some_and(|calling| !calling.answered && !calling.backing_off)
@@ -152,8 +158,7 @@ impl LegMachine {
         self.calling.as_ref().is_some_and(|calling| !calling.answered && calling.attempts == 0)
     }
 
-    /// True while an INVITE of ours blocks the peer's. One that waits for its retry after glare
-    /// does not.
+    /// Whether our INVITE blocks one from the peer. One that is backing off after glare does not.
     pub(super) fn has_outgoing_invite(&self) -> bool {
         self.calling.as_ref().is_some_and(|calling| !calling.backing_off)
     }

@@ -1,9 +1,8 @@
-//! Provisional responses that must arrive (RFC 3262), in both roles.
+//! Reliable provisional responses (RFC 3262), as UAS and UAC.
 //!
-//! As the called side we send them to a peer that requires them. Each is repeated until its PRACK
-//! comes, and our answer waits for the PRACK of one that carries our SDP. As the calling side we
-//! offer the extension, and acknowledge each such response within its early dialog. A forked INVITE
-//! begins several of these.
+//! As UAS we send them to a peer that requires them. Each is retransmitted until its PRACK arrives, and our 200 waits
+//! for the PRACK of one that carries our SDP. As UAC we offer the extension and acknowledge each such response within
+//! its early dialog; a forked INVITE creates several.
 
 use super::machine::{LegMachine, Phase};
 use super::{LegEndedBy, LegEvent};
@@ -19,44 +18,43 @@ use std::time::Duration;
 
 const TAG: &str = "100rel";
 
-/// How far the peer knows our SDP from a reliable response.
+/// Delivery state of our SDP in a reliable provisional response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Told {
     Nothing,
-    /// It was sent, and is not acknowledged yet.
+    /// Sent, but not yet acknowledged.
     Sent,
     Known,
 }
 
 pub(super) struct ReliableProvisionals {
     cseq: u32,
-    /// True if the INVITE had an offer; otherwise we make one.
+    /// Whether the INVITE carried an offer; otherwise we send one.
     had_offer: bool,
-    /// Number of our last response (RSeq).
+    /// RSeq of our last response.
     rseq: u32,
-    /// The last response waits for its PRACK.
     is_open: bool,
     interval: Duration,
     told: Told,
     /// The peer's answer to our offer, from a PRACK.
     answer: Option<String>,
-    /// A response that is sent after the PRACK.
+    /// A provisional response queued until the PRACK arrives.
     next: Option<Response>,
-    /// Our SDP for the 200, if the 200 is sent after the PRACK.
+    /// SDP for a 200 that is deferred until the PRACK.
     ok: Option<String>,
-    /// Another node received the INVITE. The peer may know the early dialog with that node alone,
-    /// so nothing waits for a PRACK.
+    /// Another node received the INVITE. The peer may have an early dialog only with that node, so nothing blocks on a
+    /// PRACK.
     pub(super) taken_over: bool,
 }
 
 impl ReliableProvisionals {
-    /// `None` if the peer does not require them.
+    /// `None` unless the INVITE requires 100rel.
     pub(super) fn for_invite(invite: &Request) -> Option<Self> {
         let headers = &invite.headers;
         headers.has_token(&HeaderName::Require, TAG).then(|| Self {
             cseq: headers.cseq_number(),
             had_offer: invite.sdp().is_some(),
-            // The first number lies between 1 and 2^31 (RFC 3262 §3).
+            // The first RSeq must be between 1 and 2^31 (RFC 3262 §3).
             rseq: rand::random_range(0..1_u32 << 30),
             is_open: false,
             interval: Duration::ZERO,
@@ -83,7 +81,7 @@ impl ReliableProvisionals {
         !self.had_offer && self.told != Told::Nothing && self.answer.is_none()
     }
 
-    /// True while the offer in the INVITE has no answer of ours.
+    /// True while we have not answered the INVITE's offer.
     pub(super) fn owes_answer(&self) -> bool {
         self.had_offer && self.told == Told::Nothing
     }
@@ -94,7 +92,7 @@ impl ReliableProvisionals {
     }
 }
 
-/// The response that a PRACK acknowledges: its number, and the sequence number of its INVITE.
+/// The RSeq and INVITE CSeq from a PRACK's RAck header.
 fn acknowledged(headers: &Headers) -> Option<(u32, u32)> {
     let mut words = headers.get(&HeaderName::RAck)?.split_ascii_whitespace();
     let rseq = words.next()?.parse().ok()?;
@@ -109,7 +107,7 @@ fn rseq_of(response: &Response) -> Option<u32> {
     headers.number(&HeaderName::RSeq).filter(|_| is_reliable)
 }
 
-/// The called side.
+/// UAS side.
 impl LegMachine {
     pub(super) fn needs_offer(&self) -> bool {
         let waits = self.phase == Phase::Incoming;
@@ -122,9 +120,10 @@ impl LegMachine {
             return;
         };
         if reliable.needs_offer() && response.body.is_empty() {
-            // Without our offer it would be wrong. The caller waits for our 200.
+            // The first reliable response must carry our offer, so skip this one. The caller waits for our 200.
             return;
         }
+        // Keep only one reliable response outstanding, so that they arrive in order (RFC 3262 §3).
         if reliable.is_open {
             reliable.next = Some(response);
             return;
@@ -136,6 +135,7 @@ impl LegMachine {
         let Some(reliable) = &mut self.reliable else {
             return;
         };
+        // The responses to an INVITE cannot start a second offer/answer exchange (RFC 3261 §13.2.1).
         if reliable.told != Told::Nothing {
             response.body = Bytes::new();
             response.headers.remove(&HeaderName::ContentType);
@@ -158,7 +158,7 @@ impl LegMachine {
         self.arm(core, LegTimer::PrackOverdue, core.intervals.transaction_timeout());
     }
 
-    /// Sends the last response again, because its PRACK has not come.
+    /// Retransmits the last response while its PRACK is outstanding.
     pub(super) fn retransmit_reliable(&mut self, core: &EndpointCore) {
         let waits = self.phase == Phase::Incoming;
         let Some(reliable) = self.reliable.as_mut().filter(|one| waits && one.is_open) else {
@@ -171,8 +171,8 @@ impl LegMachine {
         self.arm(core, LegTimer::RepeatReliable, interval);
     }
 
-    /// Says once more that the call still rings (RFC 3261 §13.3.1.1). False if the peer requires no
-    /// reliable responses.
+    /// Sends the periodic provisional response that keeps the call ringing (RFC 3261 §13.3.1.1). Returns false if the
+    /// peer does not require 100rel.
     pub(super) fn refresh_reliable_provisional(&mut self, core: &EndpointCore) -> bool {
         let Some(reliable) = &self.reliable else {
             return false;
@@ -185,7 +185,7 @@ impl LegMachine {
         true
     }
 
-    /// No PRACK has come in time: the peer is gone (RFC 3262 §3).
+    /// PRACK timeout: the peer is considered lost (RFC 3262 §3).
     pub(super) fn on_prack_timeout(&mut self, core: &EndpointCore) {
         let waits = self.phase == Phase::Incoming;
         let Some(reliable) = self.reliable.as_mut().filter(|one| waits && one.is_open) else {
@@ -233,13 +233,14 @@ impl LegMachine {
         self.send_deferred_response(core);
     }
 
-    /// True if our 200 has to wait for a PRACK, or for our answer to an offer. The 200 is then sent
-    /// with this SDP as soon as that has come.
+    /// Defers our 200 while a PRACK, or our answer to an offer, is outstanding, and returns true if so. It is sent with
+    /// this SDP afterwards.
     pub(super) fn defer_ok(&mut self, sdp: &str) -> bool {
         let is_asked = self.offered.is_some();
         let Some(reliable) = &mut self.reliable else {
             return false;
         };
+        // A 2xx must not overtake an unacknowledged provisional response with SDP (RFC 3262 §3).
         let awaits_prack = reliable.is_open && reliable.told == Told::Sent && !reliable.taken_over;
         if awaits_prack || is_asked {
             reliable.ok = Some(sdp.to_owned());
@@ -247,7 +248,7 @@ impl LegMachine {
         awaits_prack || is_asked
     }
 
-    /// Sends the response that has waited for a PRACK.
+    /// Sends the response that was deferred until the PRACK.
     pub(super) fn send_deferred_response(&mut self, core: &EndpointCore) {
         if self.phase != Phase::Incoming || self.offered.is_some() {
             return;
@@ -256,7 +257,7 @@ impl LegMachine {
             return;
         };
         if let Some(sdp) = reliable.ok.take() {
-            // The INVITE is open in this phase, so this is not refused.
+            // Cannot fail: the INVITE is pending in this phase.
             let _ = self.answer(core, sdp);
         } else if let Some(response) = reliable.next.take() {
             self.send_reliable(core, response);
@@ -264,12 +265,12 @@ impl LegMachine {
     }
 }
 
-/// An early dialog that our INVITE has begun.
+/// An early dialog created by our INVITE.
 pub(super) struct EarlyDialog {
     tag: String,
     local_cseq: u32,
     remote_cseq: Option<u32>,
-    /// Number of the last reliable response.
+    /// RSeq of the last reliable response.
     rseq: Option<u32>,
     /// A reliable response has answered our offer.
     is_answered: bool,
@@ -277,14 +278,15 @@ pub(super) struct EarlyDialog {
     changed: Option<String>,
 }
 
-/// The calling side.
+/// UAC side.
 impl LegMachine {
-    /// The early dialog with this tag of the peer. `None` beyond the limit of forks.
+    /// Gets or creates the early dialog with this remote tag. `None` beyond the fork limit.
     fn early_dialog(&mut self, tag: &str) -> Option<&mut EarlyDialog> {
         let place = match self.early.iter().position(|one| one.tag == tag) {
             Some(place) => place,
             None if self.early.len() >= limits::FORKS_MAX => return None,
             None => {
+                // After failover, stay above any CSeq that the previous owner used in this dialog.
                 let local_cseq = self.dialog.invite_cseq.max(self.cseq_floor());
                 self.early.push(EarlyDialog {
                     tag: tag.to_owned(),
@@ -300,8 +302,8 @@ impl LegMachine {
         self.early.get_mut(place)
     }
 
-    /// Sends the PRACK for a reliable response (RFC 3262 §4). False if the response must not be read:
-    /// it has come before, or one before it is missing.
+    /// Sends the PRACK for a reliable response (RFC 3262 §4). Returns false if the response must be ignored as a
+    /// retransmission or out of order.
     pub(super) fn send_prack(&mut self, core: &EndpointCore, response: &Response) -> bool {
         let (Some(rseq), Some(tag)) = (rseq_of(response), response.headers.to_tag()) else {
             return true;
@@ -317,6 +319,7 @@ impl LegMachine {
         early.rseq = Some(rseq);
         let last = early.local_cseq;
         early.local_cseq += 1;
+        // Use a copy: each fork has its own early dialog, and only a 2xx selects one.
         let mut dialog = self.dialog.clone();
         dialog.establish(response);
         dialog.local_cseq = last;
@@ -329,9 +332,9 @@ impl LegMachine {
         true
     }
 
-    /// The SDP of a provisional response, unless the peer has changed the session since. After a
-    /// reliable answer no other may follow (RFC 3261 §13.2.1), but some carriers send the talk from
-    /// another host than the ringing tone. So the last SDP counts, as after ordinary responses.
+    /// The SDP of a provisional response, unless the peer has since modified the session. RFC 3261 §13.2.1 allows no
+    /// further answer after a reliable one, but some carriers send call audio from a different host than the ringback
+    /// tone. So the latest SDP wins, as with unreliable responses.
     pub(super) fn early_sdp(&mut self, response: &Response) -> Option<String> {
         let sdp = response.sdp()?;
         let tag = response.headers.to_tag().unwrap_or("");
@@ -342,24 +345,25 @@ impl LegMachine {
         Some(sdp)
     }
 
-    /// Goes on with the sequence numbers of the early dialog that this 2xx confirms. Returns the
-    /// peer's SDP if the peer has changed the session in that dialog.
+    /// Adopts the CSeq numbers of the early dialog that this 2xx confirms. Returns the peer's SDP if it modified the
+    /// session in that dialog.
     pub(super) fn confirm_early(&mut self, response: &Response) -> Option<String> {
         let tag = response.headers.to_tag().unwrap_or("");
         let early = self.early.iter_mut().find(|one| one.tag == tag)?;
+        // PRACK and INFO have already used CSeq numbers in the early dialog.
         self.dialog.local_cseq = self.dialog.local_cseq.max(early.local_cseq);
         self.dialog.remote_cseq = early.remote_cseq;
         early.changed.take()
     }
 
-    /// Takes the next sequence number of an early dialog. Returns the one before it.
+    /// Increments an early dialog's local CSeq and returns the previous value.
     pub(super) fn advance_early_cseq(&mut self, tag: &str) -> Option<u32> {
         let early = self.early_dialog(tag)?;
         early.local_cseq += 1;
         Some(early.local_cseq - 1)
     }
 
-    /// The last sequence number we used in the early dialog with this tag of the peer; 0 for none.
+    /// Our last CSeq in the early dialog with this remote tag; 0 if there is none.
     pub(super) fn early_cseq(&self, tag: &str) -> u32 {
         let early = self.early.iter().find(|one| one.tag == tag);
         early.map_or(0, |early| early.local_cseq)
@@ -373,7 +377,7 @@ impl LegMachine {
         early.any(|one| one.is_answered)
     }
 
-    /// The peer's offer in this request is accepted before the call is answered.
+    /// Records the peer's offer in this request, accepted before the call is answered.
     pub(super) fn record_early_offer(&mut self, request: &Request) {
         if let Some(tag) = request.headers.from_tag()
             && let Some(early) = self.early_dialog(tag)
@@ -382,7 +386,7 @@ impl LegMachine {
         }
     }
 
-    /// Judges the sequence number of the peer's request. Each early dialog counts for itself.
+    /// Checks the CSeq of the peer's request. Each early dialog has its own sequence.
     pub(super) fn check_cseq(&mut self, request: &Request, number: u32) -> CSeqOrder {
         if self.phase == Phase::Outgoing
             && let Some(tag) = request.headers.from_tag()

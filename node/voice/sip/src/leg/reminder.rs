@@ -1,9 +1,8 @@
-//! Our answer to a caller's INVITE, repeated long after its ACK. A caller that is still there acknowledges it again
-//! (RFC 3261 §13.2.2.4), and nobody notices: neither the phone shows it, nor does it confuse a machine that follows a
-//! script, as any new request would.
+//! Liveness probe that resends our 200 to an INVITE long after its ACK. A live caller acknowledges it again (RFC 3261
+//! §13.2.2.4). Unlike a new request, this is invisible on the phone and does not confuse a scripted UA.
 //!
-//! Some phones acknowledge only for half a minute after the first answer, so silence proves nothing. Over connections no
-//! answer is repeated, and a peer that expects OPTIONS is asked by that.
+//! Some phones only acknowledge for half a minute after the first 200, so silence proves nothing. The probe is not used
+//! on reliable transports, or for peers that support OPTIONS.
 
 use bytes::Bytes;
 
@@ -17,12 +16,12 @@ use crate::transport::Protocol;
 pub(super) struct OkProbe {
     cseq: u32,
     ok: Bytes,
-    /// It was repeated, and no ACK has come since.
+    /// A probe was sent and not yet acknowledged.
     is_open: bool,
 }
 
 impl OkProbe {
-    /// Keeps a 2xx with this CSeq; `None` if it is not to be repeated to this peer.
+    /// Stores a 2xx with this CSeq; `None` if this peer is not probed this way.
     pub(super) fn for_dialog(dialog: &Dialog, cseq: u32, ok: Bytes) -> Option<Self> {
         let is_wanted = dialog.flow.protocol == Protocol::Udp && !dialog.peer_options;
         is_wanted.then_some(Self { cseq, ok, is_open: false })
@@ -46,7 +45,7 @@ impl LegMachine {
         Ok(())
     }
 
-    /// An ACK has come for which no answer waits.
+    /// Handles an ACK that matches no pending 2xx.
     pub(super) fn on_repeated_ack(&mut self, cseq: u32) {
         let reminder = self.reminder.as_mut();
         let open = reminder.filter(|one| one.is_open && one.cseq == cseq);

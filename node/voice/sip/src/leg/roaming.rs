@@ -1,7 +1,8 @@
-//! Follows a peer whose address changes during a call (RFC 3261 §12.2.2, RFC 6141 §4).
+//! Follows a peer whose address changes mid-call (RFC 3261 §12.2.2, RFC 6141 §4).
 //!
-//! A dialog moves to the source of a request, never to a host that a Contact merely names. The request needs the dialog's
-//! Call-ID, both tags and a new CSeq, so a stray or replayed packet moves nothing. Encrypted signalling stays encrypted.
+//! A dialog moves only to the source address of a request, never to a host that merely appears in a Contact. The
+//! request needs the dialog's Call-ID, both tags and a new CSeq, so a stray or replayed packet has no effect. Encrypted
+//! signalling is never downgraded.
 
 use super::machine::{LegMachine, Phase};
 use super::{LegError, LegEvent};
@@ -16,7 +17,7 @@ use crate::transport::{Flow, Protocol};
 #[derive(Clone, Copy)]
 pub(crate) struct RequestSource {
     pub(crate) flow: Flow,
-    /// Another node received it.
+    /// Forwarded by another node.
     pub(crate) is_relayed: bool,
     /// See [`Handler::may_roam`](crate::endpoint::Handler::may_roam).
     pub(crate) may_roam: bool,

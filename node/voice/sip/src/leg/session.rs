@@ -1,5 +1,5 @@
-//! Session timers (RFC 4028): agrees on an interval, sends refreshes if that is our part, and
-//! ends a session whose refreshes stop.
+//! Session timers (RFC 4028): negotiates the interval, sends refreshes when we are the refresher, and ends a session
+//! whose refreshes stop.
 
 use super::LegError;
 use super::machine::{LegMachine, Phase};
@@ -11,8 +11,8 @@ use crate::message::{HeaderName, Method, Request, Response, SessionExpires};
 use crate::timer::LegTimer;
 use std::time::Duration;
 
-/// The session interval in seconds that we agree to, given the one a peer named. The answering
-/// side may shorten it (RFC 4028 §9), and none of our timers runs longer than the maximum.
+/// Clamps a peer's session interval, in seconds. The UAS may shorten it (RFC 4028 §9), and none of our timers exceeds
+/// the maximum.
 fn interval(named: u32) -> u32 {
     named.clamp(limits::SESSION_INTERVAL_MIN_S, limits::SESSION_INTERVAL_MAX_S)
 }
@@ -22,17 +22,18 @@ impl LegMachine {
     pub(super) fn negotiate_session_timer(&mut self, core: &EndpointCore, request: &Request, ok: &mut Response) {
         let supported = request.headers.has_token(&HeaderName::Supported, "timer");
         let asked = request.headers.session_expires();
+        // A peer without timer support would not understand a 422, and a UAS may not raise the interval (RFC 4028 §9),
+        // so a too short one is ignored.
         let is_long_enough = |asked: &SessionExpires| supported || asked.seconds >= limits::SESSION_INTERVAL_MIN_S;
         let Some(asked) = asked.filter(is_long_enough) else {
-            // A request without Session-Expires ends the agreement (RFC 4028 §9), unless we send
-            // the refreshes.
+            // A request without Session-Expires disables the session timer (RFC 4028 §9), unless we are the refresher.
             if self.dialog.session.is_some_and(|session| !session.we_refresh) {
                 self.dialog.session = None;
             }
             return self.start_session_timer(core);
         };
-        // The sender of a request is its UAC, whatever its role in the dialog. If a proxy has asked
-        // for a sender that knows no timers, we refresh (RFC 4028 §9, table 2).
+        // The sender of a request is its UAC, whatever its role in the dialog. If a proxy inserted the header for a UAC
+        // without timer support, we refresh (RFC 4028 §9, table 2).
         let peer_refreshes = supported && asked.refresher_uac.unwrap_or(true);
         let agreed = SessionExpires { seconds: interval(asked.seconds), refresher_uac: Some(peer_refreshes) };
         ok.headers.push(HeaderName::SessionExpires, agreed.to_string());
@@ -45,6 +46,7 @@ impl LegMachine {
 
     /// Reads the session timer in the 2xx to our INVITE or UPDATE.
     pub(super) fn accept_session_timer(&mut self, core: &EndpointCore, response: &Response) {
+        // A 2xx without Session-Expires disables the session timer (RFC 4028 §7.2).
         self.dialog.session = response.headers.session_expires().map(|agreed| SessionTimer {
             interval_s: interval(agreed.seconds),
             we_refresh: agreed.refresher_uac.unwrap_or(true),
@@ -52,7 +54,7 @@ impl LegMachine {
         self.start_session_timer(core);
     }
 
-    /// Restarts the timers of the agreement.
+    /// Restarts the refresh or expiry timer.
     pub(super) fn start_session_timer(&mut self, core: &EndpointCore) {
         self.disarm(LegTimer::Refresh);
         self.disarm(LegTimer::Expire);
@@ -63,7 +65,7 @@ impl LegMachine {
         if session.we_refresh {
             self.arm(core, LegTimer::Refresh, interval / 2);
         } else {
-            // RFC 4028 §10: end it the lesser of 32 s and a third of the interval early.
+            // RFC 4028 §10: expire early by the lesser of 32 s and a third of the interval.
             let margin = Duration::from_secs(32).min(interval / 3);
             self.arm(core, LegTimer::Expire, interval.saturating_sub(margin));
         }
@@ -72,28 +74,27 @@ impl LegMachine {
     /// Sends our refresh: an UPDATE if the peer supports it, otherwise a re-INVITE with the same
     /// SDP.
     pub(super) fn refresh_session(&mut self, core: &EndpointCore) {
-        // The refusal of an earlier refresh may come after the end of the call.
+        // An earlier refresh may be rejected after the call has ended.
         let session = self.dialog.session.filter(|_| self.phase == Phase::Up);
         let Some(session) = session else {
             return;
         };
         if self.is_busy() || self.updating.is_some() {
-            // The exchange under way refreshes the session, or ends soon.
+            // The transaction in progress will either refresh the session or finish soon.
             return self.arm(core, LegTimer::Refresh, core.intervals.t2);
         }
-        // If this refresh brings no new agreement, there is time for another one.
+        // Leave time for another attempt in case this refresh fails.
         self.arm(core, LegTimer::Refresh, Duration::from_secs(u64::from(session.interval_s) / 4));
         self.send_refresh(core, session.interval_s, true);
     }
 
-    /// The peer has refused our UPDATE, and the session has to be refreshed all the same.
+    /// Schedules another refresh after the peer rejected our UPDATE.
     pub(super) fn on_refresh_rejected(&mut self, core: &EndpointCore, response: &Response) {
         let session = self.dialog.session;
         if session.is_none_or(|session| !session.we_refresh) {
             return;
         }
-        // Unless it collided with another change, a re-INVITE follows: some phones list UPDATE and
-        // do not take it.
+        // Except after glare, fall back to re-INVITE: some phones advertise UPDATE but reject it.
         self.dialog.peer_updates &= response.status == 491;
         let wait = self.retry_delay(core, response);
         self.arm(core, LegTimer::Refresh, wait);
@@ -121,18 +122,19 @@ impl LegMachine {
             self.updating = Some(UpdatePurpose::Refresh);
             return self.send_request(core, request);
         }
+        // The unchanged `o=` version marks the offer as a pure refresh (RFC 4028 §7.4).
         let sdp = self.dialog.local_sdp.clone();
         self.start_reinvite(core, sdp, true);
     }
 
-    /// Adds Session-Expires to our own re-INVITE, so that it keeps the agreement.
+    /// Adds Session-Expires to our request, so that the session timer stays in effect.
     pub(super) fn add_session_expires(&self, request: &mut Request) {
         if let Some(session) = self.dialog.session {
             self.ask_session(request, session.interval_s, Some(session.we_refresh));
         }
     }
 
-    /// Asks for an interval, never below the minimum that the peer has named.
+    /// Requests a session interval, never below the peer's Min-SE.
     fn ask_session(&self, request: &mut Request, seconds: u32, refresher_uac: Option<bool>) {
         let least = self.dialog.min_se_s;
         let wanted = SessionExpires { seconds: seconds.max(least), refresher_uac };
@@ -143,8 +145,8 @@ impl LegMachine {
         }
     }
 
-    /// Learns the peer's minimum interval from its 422. False when the 422 names nothing new,
-    /// because asking again would be refused again (RFC 4028 §7.4).
+    /// Learns the peer's Min-SE from a 422. Returns false if it is nothing new, since a retry would be rejected again
+    /// (RFC 4028 §7.4).
     pub(super) fn learn_min_se(&mut self, response: &Response) -> bool {
         let least = response.headers.number(&HeaderName::MinSe).unwrap_or(0);
         let new = self.dialog.min_se_s.max(limits::SESSION_INTERVAL_MIN_S - 1) < least
@@ -159,7 +161,7 @@ impl LegMachine {
         true
     }
 
-    /// Writes the interval learnt by [`LegMachine::learn_min_se`] into a request that is sent again.
+    /// Applies the interval from [`LegMachine::learn_min_se`] to a request being retried.
     pub(super) fn apply_min_se(&self, request: &mut Request) {
         let before = request.headers.session_expires();
         let seconds = before.map_or(0, |before| before.seconds);

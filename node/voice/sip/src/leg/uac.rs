@@ -1,4 +1,4 @@
-//! The calling side: our INVITE, its CANCEL and ACK, and further forks.
+//! UAC side: our INVITE, its CANCEL and ACK, and additional forks.
 
 use super::machine::{LegMachine, Phase, reason_headers};
 use super::redirect::Redirects;
@@ -15,62 +15,62 @@ use crate::transport::Flow;
 use bytes::Bytes;
 use std::time::Duration;
 
-/// The extensions that we offer in a re-INVITE and in an INVITE without SDP.
+/// Extensions advertised in a re-INVITE and in an INVITE without SDP.
 const SUPPORTED_WITHIN: &str = "timer, replaces";
 
 #[derive(Debug, Clone)]
 pub struct InviteSpec {
-    /// The token of the new leg; Call-ID, From tag and branches are made from it.
+    /// The new leg's token, from which Call-ID, From tag and branches are derived.
     pub token: LegToken,
     /// Request-URI, usually the callee's Contact.
     pub target: Uri,
-    /// Our address, the protocol, and the address it goes to.
+    /// Local address, transport and destination.
     pub flow: Flow,
     /// Route values to write, first hop first.
     pub route: Vec<String>,
     /// Caller, with display name.
     pub from: NameAddr,
     pub to: NameAddr,
-    /// The offer; `None` asks the callee for one.
+    /// The SDP offer; `None` for a delayed offer.
     pub sdp: Option<String>,
-    /// The offer in other forms. If the callee cannot take one (415, 488, 606), it gets the next.
+    /// Alternative offers, tried in order when the callee rejects one (415, 488, 606).
     pub other_sdps: Vec<String>,
-    /// Further headers. Max-Forwards stands in place of the usual one.
+    /// Extra headers. A Max-Forwards here overrides the default.
     pub headers: Vec<(HeaderName, String)>,
-    /// Answers challenges to the INVITE and to later requests.
+    /// Credentials for challenges to the INVITE and later requests.
     pub credentials: Option<Credentials>,
-    /// If set, a 2xx that crosses our CANCEL is acknowledged and reported as `Crossed`, and the
-    /// owner ends the leg. Otherwise the leg ends it at once.
+    /// If set, a 2xx that crosses our CANCEL is acknowledged and reported as `Crossed`, and the owner ends the leg.
+    /// Otherwise the leg sends BYE immediately.
     pub keeps_crossed: bool,
-    /// If the far end has sent nothing at all within this time, not even a 100, it is taken to be
-    /// absent: the leg ends with `Timeout`. `None` means 64·T1 (RFC 3261 §17.1.1.2).
+    /// If the far end sends no response within this time, not even a 100, the leg ends with `Timeout`. `None` means
+    /// 64·T1 (RFC 3261 §17.1.1.2).
     pub heard_within: Option<Duration>,
-    /// Our epoch, if a former owner may have sent this INVITE. Requests in its dialogs are numbered above that owner's.
+    /// Our epoch, if a previous owner may have sent this INVITE. In-dialog CSeqs then start above that owner's.
     pub resumed_epoch: Option<u32>,
 }
 
-/// An INVITE of ours that is not finished.
+/// An outbound INVITE in progress.
 #[derive(Default)]
 pub(super) struct UacInvite {
     pub(super) request: Option<Request>,
     pub(super) cseq: u32,
-    /// Requests in its dialogs are numbered above this.
+    /// In-dialog CSeqs start above this.
     cseq_floor: u32,
     pub(super) had_offer: bool,
     pub(super) provisional: bool,
     pub(super) cancelled: bool,
-    /// A 2xx came and is not acknowledged yet.
+    /// A 2xx was received and is not yet acknowledged.
     pub(super) answered: bool,
     /// This is a session refresh, so its result is not reported to the owner.
     pub(super) refresh: bool,
-    /// Refused for glare; it waits for its retry.
+    /// Rejected because of glare, and waiting to retry.
     pub(super) backing_off: bool,
     pub(super) attempts: u32,
     pub(super) keeps_crossed: bool,
-    /// Those of [`InviteSpec::other_sdps`] that are not sent yet.
+    /// The untried [`InviteSpec::fallback_sdps`].
     other_sdps: Vec<String>,
     pub(super) redirects: Redirects,
-    /// SDP from provisional responses, the last one of each To tag.
+    /// The latest provisional SDP per To tag.
     early: Vec<(Option<String>, String)>,
 }
 
@@ -88,9 +88,8 @@ impl UacInvite {
         self.answered
     }
 
-    /// Keeps the SDP of a provisional response, because the 2xx of the same phone may come
-    /// without one. Beyond the limit of forks nothing is kept; they must repeat their SDP in the
-    /// 2xx.
+    /// Stores the SDP of a provisional response, because the same fork's 2xx may omit it. Forks beyond the limit are
+    /// not stored and must repeat their SDP in the 2xx.
     fn note_early(&mut self, response: &Response, sdp: &str) {
         let tag = response.headers.to_tag().map(str::to_owned);
         self.early.retain(|(known, _)| *known != tag);
@@ -99,9 +98,8 @@ impl UacInvite {
         }
     }
 
-    /// The answer to our offer: the SDP in the 2xx, otherwise the last one the same phone sent
-    /// before. RFC 3261 §13.2.1 requires it in the 2xx, but gateways that sent it in a 183 omit
-    /// it there.
+    /// The answer to our offer: the SDP in the 2xx, or else the same fork's last provisional SDP. RFC 3261 §13.2.1
+    /// requires it in the 2xx, but gateways that sent it in a 183 omit it there.
     fn answer_in(&mut self, response: &Response) -> Option<String> {
         let early = std::mem::take(&mut self.early);
         let tag = response.headers.to_tag();
@@ -149,8 +147,7 @@ impl LegMachine {
         self.send_invite(core, request);
     }
 
-    /// Gives up a far end that has sent nothing. If it responds later, it gets a CANCEL, or a BYE
-    /// if it has answered.
+    /// Gives up on a far end that has not responded. If it responds later, it gets a CANCEL, or a BYE after a 2xx.
     pub(super) fn abort_if_no_response(&mut self, core: &EndpointCore) {
         let unheard = |calling: &&mut UacInvite| !calling.provisional && !calling.answered;
         let Some(calling) = self.calling.as_mut().filter(unheard) else {
@@ -161,9 +158,11 @@ impl LegMachine {
         }
         let cancelled = std::mem::replace(&mut calling.cancelled, true);
         let via = calling.request.as_ref().and_then(|request| request.headers.via());
+        // A later retransmission could ring the phone after we have given up on it.
         if let Some(branch) = via.as_ref().and_then(|via| via.branch()) {
             core.table.stop_retransmitting(&TransactionKey::for_client(branch, &Method::Invite));
         }
+        // `uac_invite` is kept in both cases, so that a late response still triggers a CANCEL or BYE.
         if cancelled {
             self.finish_failed(core, 487, "Request Terminated");
         } else {
@@ -174,7 +173,7 @@ impl LegMachine {
     pub(super) fn invite_request(&mut self, sdp: Option<String>) -> Request {
         let mut request = self.dialog.request(Method::Invite);
         request.headers.push(HeaderName::Allow, ALLOW);
-        // A PRACK of ours carries no answer, so there must be no offer in a provisional response.
+        // Our PRACK cannot carry an answer, so only advertise 100rel when the INVITE carries the offer.
         let supported = if self.phase == Phase::Outgoing && sdp.is_some() { SUPPORTED } else { SUPPORTED_WITHIN };
         request.headers.push(HeaderName::Supported, supported);
         self.add_session_expires(&mut request);
@@ -234,10 +233,10 @@ impl LegMachine {
         }
     }
 
-    /// A 2xx to a re-INVITE of the leg's old owner, which died before it could send the ACK.
-    /// Without an ACK the peer would end the call (RFC 3261 §14.2).
+    /// Acknowledges a 2xx to a re-INVITE whose sender, the leg's previous owner, crashed before the ACK. Otherwise the
+    /// peer would end the call (RFC 3261 §14.2).
     fn acknowledge_for_another(&mut self, core: &EndpointCore, number: u32, response: &Response) {
-        // A higher number belongs to a newer owner, which wants the answer itself.
+        // A higher CSeq belongs to a newer owner, which handles the response itself.
         let is_older = number < self.dialog.local_cseq;
         if is_older && response.headers.to_tag() == Some(self.dialog.remote_tag.as_str()) {
             let mut ack = self.dialog.ack_for(number);
@@ -253,6 +252,7 @@ impl LegMachine {
         let first = !calling.provisional;
         calling.provisional = true;
         if calling.cancelled {
+            // The CANCEL was deferred until now (RFC 3261 §9.1).
             if first {
                 self.send_cancel(core);
             }
@@ -286,21 +286,25 @@ impl LegMachine {
         if !ours {
             return self.end_fork(core, response);
         }
+        // A retransmitted 2xx means that our ACK may have been lost (RFC 3261 §13.2.2.4).
         if let Some((acked, ack)) = &self.ack
             && *acked == number
         {
             return core.transmit(&self.request_flow(), ack);
         }
         let Some(calling) = &mut self.calling else {
+            // A 2xx that arrives after we gave up still creates a dialog at the far end, which must be ended.
             if self.phase == Phase::Over {
                 self.end_fork(core, response);
             }
             return;
         };
+        // The peer retransmits its 2xx while the owner delays the ACK; report it only once.
         if calling.answered || calling.cseq != number {
             return;
         }
         calling.answered = true;
+        // Part of the checkpoint, so that the next owner knows that an ACK may be due.
         self.dialog.acked = false;
         if self.phase == Phase::Outgoing {
             self.on_answer(core, response);
@@ -319,6 +323,7 @@ impl LegMachine {
         self.dialog.local_cseq = self.dialog.local_cseq.max(self.cseq_floor());
         let sdp = self.calling.as_mut();
         let sdp = sdp.and_then(|calling| calling.answer_in(response));
+        // An offer accepted in the early dialog is newer than the answer to our INVITE.
         let sdp = changed.or(sdp);
         self.dialog.establish(response);
         self.phase = Phase::Up;
@@ -327,7 +332,7 @@ impl LegMachine {
             self.send_ack(core, None);
             if keeps {
                 self.dialog.remote_sdp.clone_from(&sdp);
-                // If its owner does not end the leg, this timer does.
+                // Fallback in case the owner does not end the leg.
                 let longest = core.intervals.scale(limits::CROSSED_MAX);
                 self.arm(core, LegTimer::Crossed, longest);
                 return self.emit(LegEvent::Crossed { sdp });
@@ -349,7 +354,7 @@ impl LegMachine {
         self.calling.as_ref().map_or(0, |calling| calling.cseq_floor)
     }
 
-    /// Sends ACK and BYE for a 2xx from a further fork (RFC 3261 §13.2.2.4).
+    /// Sends ACK and BYE for a 2xx from an additional fork (RFC 3261 §13.2.2.4).
     fn end_fork(&mut self, core: &EndpointCore, response: &Response) {
         let tag = response.headers.to_tag().unwrap_or("").to_owned();
         let mut fork = self.dialog.clone();
@@ -361,6 +366,7 @@ impl LegMachine {
         if self.forks.len() >= limits::FORKS_MAX || self.dialog.role == Role::Uas {
             return;
         }
+        // The BYE's CSeq must exceed those of our requests in this fork's early dialog.
         fork.local_cseq = fork.local_cseq.max(self.early_cseq(&tag));
         let mut ack = fork.ack();
         core.stamp_deterministic(&mut ack, self.token, &fork.flow);
@@ -407,8 +413,7 @@ impl LegMachine {
         );
     }
 
-    /// After a 422, sends the INVITE again with a longer session interval; false if that is not
-    /// possible.
+    /// After a 422, retries the INVITE with a longer session interval; false if that is not possible.
     fn ask_again(&mut self, core: &EndpointCore, response: &Response) -> bool {
         let waits = self
             .calling
@@ -429,8 +434,7 @@ impl LegMachine {
         true
     }
 
-    /// After a refusal of our offer, sends the INVITE again with the next form of it; false if there is none
-    /// any more.
+    /// After our offer is rejected, retries the INVITE with the next fallback offer; false if none is left.
     fn offer_other(&mut self, core: &EndpointCore, response: &Response) -> bool {
         if !matches!(response.status, 415 | 488 | 606) {
             return false;
@@ -450,12 +454,13 @@ impl LegMachine {
         true
     }
 
-    /// Sends a refused INVITE again, as a new transaction.
+    /// Retries a rejected INVITE as a new transaction.
     pub(super) fn retry_invite(&mut self, core: &EndpointCore, mut request: Request) {
         self.dialog.local_cseq += 1;
         self.dialog.invite_cseq = self.dialog.local_cseq;
         let cseq = self.dialog.local_cseq;
         renumber(&mut request, cseq);
+        // A non-2xx final response terminates all early dialogs (RFC 3261 §12.3).
         self.early.clear();
         if let Some(calling) = &mut self.calling {
             calling.cseq = cseq;
@@ -511,6 +516,7 @@ impl LegMachine {
         }
         let provisional = calling.provisional;
         self.end_cause = q850;
+        // Before a provisional response, a CANCEL could overtake the INVITE (RFC 3261 §9.1).
         if provisional {
             self.send_cancel(core);
         }
@@ -530,6 +536,7 @@ impl LegMachine {
         let key = TransactionKey::for_client(&branch.unwrap_or_default(), &Method::Cancel);
         // If the transaction table is full, the timer below still ends the leg.
         let _ = core.send_request(&key, cancel, self.dialog.flow, ClientOwner::Nobody);
+        // The far end may never send a 487 (RFC 3261 §9.1).
         self.arm(core, LegTimer::CancelOverdue, core.intervals.transaction_timeout());
     }
 
@@ -547,8 +554,8 @@ impl LegMachine {
         core.transmit(&self.request_flow(), &bytes);
     }
 
-    /// Like [`Self::ack`], without sending anything. If the peer has had no ACK, it repeats its
-    /// 2xx and gets the ACK then.
+    /// Like [`Self::ack`], without sending anything. A peer that never got the ACK retransmits its 2xx and gets it
+    /// then.
     pub(super) fn restore_acknowledged(&mut self, core: &EndpointCore) -> Result<(), LegError> {
         if !self.calling.as_ref().is_some_and(UacInvite::is_answered) {
             return Err(LegError::WrongState);
@@ -557,12 +564,12 @@ impl LegMachine {
         Ok(())
     }
 
-    /// Makes the ACK for the last 2xx, and keeps it in case the 2xx is repeated.
+    /// Builds the ACK for the last 2xx, and caches it for 2xx retransmissions.
     fn make_ack(&mut self, core: &EndpointCore, sdp: Option<String>) -> Bytes {
         let invite = self.calling.take().and_then(|calling| calling.request);
         self.dialog.acked = true;
         let mut ack = self.dialog.ack();
-        // An ACK cannot be challenged, so it has the answers of its INVITE (RFC 3261 §22.1).
+        // An ACK cannot be challenged, so it carries the INVITE's credentials (RFC 3261 §22.1).
         for name in [HeaderName::Authorization, HeaderName::ProxyAuthorization] {
             let answers = invite.iter().flat_map(|invite| invite.headers.get_all(&name));
             let answers: Vec<String> = answers.map(str::to_owned).collect();

@@ -1,4 +1,4 @@
-//! The answering side: the peer's INVITE and re-INVITE.
+//! UAS side: inbound INVITE and re-INVITE.
 
 use super::machine::{LegMachine, Phase, adopt_dialog, sdp_version};
 use super::reliable::ReliableProvisionals;
@@ -17,16 +17,16 @@ use bytes::Bytes;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The interval of RFC 3261 §13.3.1.1 between provisional responses.
+/// Interval between provisional responses (RFC 3261 §13.3.1.1).
 const PROVISIONAL_INTERVAL: Duration = Duration::from_secs(60);
 
-/// A peer's INVITE or re-INVITE that is not finished.
+/// An inbound INVITE or re-INVITE in progress.
 pub(super) struct UasInvite {
     pub(super) key: TransactionKey,
     pub(super) request: Arc<Request>,
     cseq: u32,
     pub(super) provisional: Option<Response>,
-    /// Our 2xx, repeated until its ACK.
+    /// Our 2xx, retransmitted until the ACK arrives.
     ok: Option<Bytes>,
     interval: Duration,
 }
@@ -90,7 +90,7 @@ impl LegMachine {
     ) -> Self {
         let mut machine = Self::new(dialog, Phase::Incoming, sink);
         machine.reliable = ReliableProvisionals::for_invite(&request);
-        // Zero is taken as "no limit": nobody places a call that is not to ring.
+        // Treat zero as "no limit": a call that may not ring at all makes no sense.
         if let Some(seconds) =
             request.headers.expires().filter(|seconds| (1..=limits::INVITE_EXPIRES_MAX_S).contains(seconds))
         {
@@ -166,7 +166,7 @@ impl LegMachine {
         self.open_invite()?;
         if self.defer_ok(&sdp) {
             if self.ack_hurried {
-                // A PRACK proves as much as an ACK.
+                // A PRACK verifies the source just as an ACK does.
                 let patience = core.intervals.scale(limits::ACK_HURRIED);
                 self.arm(core, LegTimer::PrackOverdue, patience);
             }
@@ -181,8 +181,8 @@ impl LegMachine {
         Ok(())
     }
 
-    /// Like [`Self::answer`], for a caller who may have an answer from the old owner already. The
-    /// answer is sent once, and a re-INVITE may follow at once.
+    /// Like [`Self::answer`], for a caller that may already have the previous owner's 200. It is sent only once, and a
+    /// re-INVITE may follow immediately.
     pub(super) fn answer_once(&mut self, core: &EndpointCore, sdp: String) -> Result<(), LegError> {
         self.answer(core, sdp)?;
         self.answering = None;
@@ -198,6 +198,7 @@ impl LegMachine {
         self.phase = Phase::Up;
         if let Some(answering) = self.answering.take() {
             core.table.abandon(&answering.key);
+            // The response is discarded; repeating the negotiation only restores the session timer.
             let mut unsent = response_to(&answering.request, 200, "", None);
             self.negotiate_session_timer(core, &answering.request, &mut unsent);
         }
@@ -228,6 +229,7 @@ impl LegMachine {
         core.respond(&answering.key, &response);
         answering.ok = Some(response.to_bytes());
         answering.interval = core.intervals.t1;
+        // A 2xx is retransmitted end to end, so even over a reliable transport (RFC 3261 §13.3.1.4).
         self.arm(core, LegTimer::RetransmitOk, answering.interval);
         let patience = match self.ack_hurried {
             true => core.intervals.scale(limits::ACK_HURRIED),
@@ -264,7 +266,7 @@ impl LegMachine {
         self.send_bye(core, LegEndedBy::Lost);
     }
 
-    /// Handles an ACK for a 2xx of ours.
+    /// Handles the ACK for our 2xx.
     pub(crate) fn on_ack(&mut self, core: &EndpointCore, request: &Request) {
         let cseq = request.headers.cseq_number();
         let matches = self.answering.as_ref().is_some_and(|answering| answering.awaits_ack() && answering.cseq == cseq);
@@ -283,6 +285,7 @@ impl LegMachine {
         self.reminder = answer.and_then(|(cseq, ok)| OkProbe::for_dialog(&self.dialog, cseq, ok));
         self.disarm(LegTimer::RetransmitOk);
         self.disarm(LegTimer::AckOverdue);
+        // If our offer went in a reliable provisional response, its answer came in the PRACK rather than the ACK.
         let early = self.reliable.as_mut().and_then(ReliableProvisionals::take_answer);
         let sdp = sdp.or(early);
         if sdp.is_some() {
@@ -316,9 +319,10 @@ impl LegMachine {
         Ok(())
     }
 
-    /// The peer cancelled its INVITE. The CANCEL itself was answered already.
+    /// Handles a CANCEL of the peer's INVITE. The CANCEL itself has already been answered.
     pub(crate) fn on_cancel(&mut self, core: &EndpointCore) {
         let tag = self.dialog.local_tag.clone();
+        // A CANCEL has no effect once our 2xx is sent (RFC 3261 §9.2).
         match &self.answering {
             Some(answering) if !answering.awaits_ack() => {
                 let response = response_to(&answering.request, 487, "", Some(&tag));
@@ -335,9 +339,9 @@ impl LegMachine {
 
     /// Handles a re-INVITE (RFC 3261 §14.2).
     pub(super) fn on_reinvite(&mut self, core: &EndpointCore, key: &TransactionKey, request: &Arc<Request>) {
-        // A peer that sends a re-INVITE has received our answer, even if its ACK was lost or went
-        // to the leg's old owner (RFC 5407 §3.1.4). So it stands for the ACK, unless our 2xx carried
-        // the offer: then only the ACK can answer it.
+        // A peer that sends a re-INVITE has received our 2xx, even if its ACK was lost or went to the previous owner
+        // (RFC 5407 §3.1.4). Treat it as an implicit ACK, unless our 2xx carried the offer, which only the ACK can
+        // answer.
         let answered = |answering: &UasInvite| answering.awaits_ack() && answering.has_offer();
         if self.phase == Phase::Up && self.answering.as_ref().is_some_and(answered) {
             self.acknowledged(core, None);
@@ -345,6 +349,7 @@ impl LegMachine {
         if self.phase == Phase::Incoming || self.answering.is_some() || self.offered.is_some() {
             return core.respond(key, &retry_later_response(request));
         }
+        // Glare: both sides back off and retry (RFC 3261 §14.1).
         if self.phase == Phase::Outgoing || self.has_outgoing_invite() {
             return core.respond(key, &response_to(request, 491, "", None));
         }
@@ -354,8 +359,8 @@ impl LegMachine {
         self.dialog.refresh_target(&request.headers);
         let sdp = request.sdp();
         self.answering = Some(UasInvite::new(key.clone(), Arc::clone(request)));
-        // A session refresh changes nothing, so the owner need not decide (RFC 4028 §7.4). While an
-        // offer of ours waits to be repeated, the owner knows what is in force.
+        // A session refresh changes nothing, so it bypasses the owner (RFC 4028 §7.4). While our own offer awaits a
+        // retry, only the owner knows which SDP is in effect.
         if sdp.is_some() && sdp == self.dialog.remote_sdp && self.calling.is_none() {
             let ours = self.dialog.local_sdp.clone();
             return self.send_ok(core, ours);
@@ -402,7 +407,7 @@ impl LegMachine {
         Ok(())
     }
 
-    /// Refuses an open re-INVITE or UPDATE, and stops repeating a 2xx.
+    /// Rejects a pending re-INVITE or UPDATE, and stops retransmitting a 2xx.
     pub(super) fn reject_pending(&mut self, core: &EndpointCore, status: u16) {
         self.reject_pending_offer(core, status);
         if self.phase == Phase::Incoming {
@@ -425,8 +430,7 @@ impl LegMachine {
     }
 }
 
-/// A final response within the dialog. After a 500 the peer may ask again a second later (RFC 3261
-/// §14.2).
+/// A final in-dialog response. A 500 invites a retry after one second (RFC 3261 §14.2).
 pub(super) fn final_response(request: &Request, status: u16) -> Response {
     let response = response_to(request, status, "", None);
     match status {

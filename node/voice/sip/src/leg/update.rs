@@ -1,5 +1,5 @@
-//! UPDATE (RFC 3311). The peer's may come before the call is answered, and so may an offer in a PRACK.
-//! Ours have no SDP: they refresh the session, or tell the peer with whom it is connected.
+//! UPDATE (RFC 3311). The peer may send one before the call is answered, and may also put an offer in a PRACK. Ours
+//! carry no SDP: they refresh the session or update the connected identity.
 
 use super::LegEvent;
 use super::machine::{LegMachine, Phase};
@@ -27,19 +27,23 @@ impl LegMachine {
             return core.respond(key, &response_to(request, 481, "", None));
         }
         let offer = request.sdp();
+        // Glare: only one offer may be outstanding in a dialog (RFC 3311 §5.2).
         if offer.is_some() && self.awaits_their_answer(request) {
             return core.respond(key, &response_to(request, 491, "", None));
         }
         if self.offered.is_some() || offer.is_some() && self.owes_answer() {
             return core.respond(key, &retry_later_response(request));
         }
+        // Until our INVITE is answered, the request may come from any fork, so it must not change the remote target.
         if self.phase != Phase::Outgoing {
             self.dialog.refresh_target(&request.headers);
         }
         if offer.is_none() {
-            // It concerns the session timer or the peer's address, so the owner need not decide.
+            // Only a session or target refresh, so it bypasses the owner.
             return self.accept_update(core, key, request, None);
         }
+        // An unchanged offer can bypass the owner, except while our own offer is pending: `local_sdp` is then not the
+        // SDP in effect.
         let is_settled = self.phase != Phase::Outgoing && self.calling.is_none();
         if is_settled && offer == self.dialog.remote_sdp {
             let ours = self.dialog.local_sdp.clone();
@@ -53,7 +57,7 @@ impl LegMachine {
         }
     }
 
-    /// True while an offer of ours waits for its answer in the dialog of this request.
+    /// True while our offer is unanswered in this request's dialog.
     fn awaits_their_answer(&self, request: &Request) -> bool {
         match self.phase {
             Phase::Outgoing => !self.is_answered_early(request),
@@ -65,11 +69,11 @@ impl LegMachine {
         }
     }
 
-    /// True while an INVITE of the peer waits for our answer to its offer.
+    /// True while we have not answered the offer in the peer's INVITE.
     fn owes_answer(&self) -> bool {
         match self.phase {
             Phase::Outgoing => false,
-            // An answer in an ordinary provisional response may not have arrived.
+            // An answer in an unreliable provisional response may not have arrived.
             Phase::Incoming => self.reliable.as_ref().is_none_or(ReliableProvisionals::owes_answer),
             _ => {
                 let answering = self.answering.as_ref();
@@ -119,15 +123,15 @@ impl LegMachine {
         self.send_deferred_response(core);
     }
 
-    /// From now on our responses to the peer's INVITE carry these headers, which say with whom it is
-    /// connected. In a call that is up an UPDATE says so at once, if the peer takes any.
+    /// Sets the connected-party identity headers for our responses to the peer's INVITE. In an established call they
+    /// are sent immediately in an UPDATE, if the peer supports it.
     pub(super) fn set_connected_identity(&mut self, core: &EndpointCore, identity: Vec<(HeaderName, String)>) {
         self.is_identity_due |= self.identity != identity;
         self.identity = identity;
         self.send_identity_update(core);
     }
 
-    /// Sends the UPDATE that is due, unless another exchange is under way.
+    /// Sends a pending identity UPDATE, unless another transaction is in progress.
     pub(super) fn send_identity_update(&mut self, core: &EndpointCore) {
         let may = self.phase == Phase::Up && self.dialog.peer_updates;
         if !self.is_identity_due || !may || self.is_busy() || self.updating.is_some() {
@@ -136,6 +140,7 @@ impl LegMachine {
         self.is_identity_due = false;
         let mut update = self.dialog.request(Method::Update);
         update.headers.push(HeaderName::Supported, "timer");
+        // Every UPDATE is also a session refresh, and one without Session-Expires could disable the timer.
         self.add_session_expires(&mut update);
         for (name, value) in &self.identity {
             update.headers.push(name.clone(), value.as_str());
@@ -148,15 +153,15 @@ impl LegMachine {
         let for_identity = self.updating.take() == Some(UpdatePurpose::Identity);
         if response.is_success() {
             self.dialog.refresh_target(&response.headers);
-            // Some phones leave the session timer out of this answer. Then our refreshes go on, and
-            // the phone's silence does not end the call.
+            // Some phones omit the session timer from this response. If we are the refresher, keep refreshing so that
+            // the call does not expire.
             let session = self.dialog.session;
             let is_ours = session.is_some_and(|session| session.we_refresh);
             if !for_identity || !is_ours || response.headers.session_expires().is_some() {
                 self.accept_session_timer(core, response);
             }
         } else if for_identity {
-            // No call ends because of a name.
+            // A rejected identity update must not end the call.
         } else if self.learn_min_se(response) {
             self.arm(core, LegTimer::Refresh, core.intervals.t1);
         } else {
@@ -167,6 +172,8 @@ impl LegMachine {
     }
 
     pub(super) fn on_update_timeout(&mut self, core: &EndpointCore) {
+        // An unanswered identity UPDATE must not end the call. Later refreshes use re-INVITE, because their timeout
+        // would.
         if self.updating.take() == Some(UpdatePurpose::Identity) {
             self.dialog.peer_updates = false;
         } else {
@@ -175,7 +182,7 @@ impl LegMachine {
     }
 }
 
-/// Asks the peer to repeat a request later: we still have to answer an earlier one (RFC 3261 §14.2).
+/// Asks the peer to retry later, because we have not yet answered an earlier request (RFC 3261 §14.2).
 pub(super) fn retry_later_response(request: &Request) -> Response {
     let seconds = rand::random_range(0..10_u32).to_string();
     response_to(request, 500, "", None).with_header(HeaderName::RetryAfter, seconds)

@@ -28,7 +28,7 @@ impl NameAddr {
         Self { display: None, uri, params: String::new() }
     }
 
-    /// Reads one address; `None` when it is beyond repair. A long display name is cut.
+    /// Parses one address leniently; `None` if it cannot be repaired. A long display name is truncated.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         Self::parse_strict(text).or_else(|| Self::parse_strict(&super::repair::address(text)?))
@@ -55,7 +55,7 @@ impl NameAddr {
         Some(parts.uri.len() + parts.params.len())
     }
 
-    /// A header parameter: the outer `None` means absent, the inner one without a value.
+    /// A header parameter: `None` if absent, `Some(None)` if it has no value.
     #[must_use]
     pub fn param(&self, name: &str) -> Option<Option<&str>> {
         param_of(&self.params, name)
@@ -83,7 +83,7 @@ impl fmt::Display for NameAddr {
     }
 }
 
-/// Cuts a display name to [`limits::DISPLAY_BYTES_MAX`] bytes, between two characters.
+/// Truncates a display name to [`limits::DISPLAY_BYTES_MAX`] bytes at a character boundary.
 fn cut(mut name: String) -> String {
     name.truncate(name.floor_char_boundary(limits::DISPLAY_BYTES_MAX));
     name
@@ -150,7 +150,7 @@ pub struct Via {
 }
 
 impl Via {
-    /// Reads one Via value; `None` when it breaks the grammar.
+    /// Parses one Via value; `None` if malformed.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let via = ViaRef::split(text).filter(ViaRef::has_valid_params)?;
@@ -172,7 +172,7 @@ impl Via {
         self.param("branch").flatten()
     }
 
-    /// A parameter: the outer `None` means absent, the inner one without a value.
+    /// A parameter: `None` if absent, `Some(None)` if it has no value.
     #[must_use]
     pub fn param(&self, name: &str) -> Option<Option<&str>> {
         param_of(&self.params, name)
@@ -190,7 +190,7 @@ pub(crate) struct ViaRef<'a> {
 }
 
 impl<'a> ViaRef<'a> {
-    /// Takes one value apart. Its parameters are not checked: those of a parsed message were.
+    /// Splits one value into its parts. Does not validate the parameters; message parsing already has.
     pub(super) fn split(text: &'a str) -> Option<Self> {
         let (name, rest) = split_once(trim(text), b'/')?;
         let (version, rest) = split_once(rest, b'/')?;
@@ -259,7 +259,7 @@ pub struct CSeq {
 }
 
 impl CSeq {
-    /// Reads a CSeq value; `None` when it breaks the grammar or the number is too large.
+    /// Parses a CSeq value; `None` if it is malformed or the number is too large.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let mut words = text.split_ascii_whitespace();
@@ -307,7 +307,7 @@ impl ReasonValue {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SessionExpires {
     pub seconds: u32,
-    /// The side that refreshes: `Some(true)` the UAC, `Some(false)` the UAS, `None` left open.
+    /// The refresher: `Some(true)` for the UAC, `Some(false)` for the UAS, `None` if unspecified.
     pub refresher_uac: Option<bool>,
 }
 
@@ -362,13 +362,12 @@ fn list_end(text: &str) -> usize {
     }
 }
 
-/// The text behind its first character, or behind the quoted string that it begins with. `None` if that is
-/// not closed.
+/// Skips the first character, or a leading quoted string. `None` if the quote is unterminated.
 fn behind_mark(text: &str) -> Option<&str> {
     if text.starts_with('"') { text.get(quoted_end(text)?..) } else { text.get(1..) }
 }
 
-/// The first parameter of `a=b;c`, and the rest from its `;` on. `None` if a quote in it is not closed.
+/// Splits `a=b;c` into the first parameter and the rest, starting at `;`. `None` on an unterminated quote.
 fn first_param(text: &str) -> Option<(&str, &str)> {
     const MARKS: AsciiSet = AsciiSet::new(";\"");
     let mut rest = MARKS.split_before(text).1;
@@ -386,7 +385,7 @@ fn name_and_value(param: &str) -> (&str, Option<&str>) {
     }
 }
 
-/// Index just behind the closing quote of a text that starts with one.
+/// Index just past the closing quote of a string that starts with a quote.
 pub(crate) fn quoted_end(text: &str) -> Option<usize> {
     let mut at = 1;
     loop {
@@ -434,7 +433,7 @@ pub(crate) fn params_iter(params: &str) -> impl Iterator<Item = (&str, Option<&s
     })
 }
 
-/// One parameter of `;a=b;c`: the outer `None` means absent, the inner one without a value.
+/// Looks up a parameter in `;a=b;c`: `None` if absent, `Some(None)` if it has no value.
 pub(crate) fn param_of<'a>(params: &'a str, name: &str) -> Option<Option<&'a str>> {
     params_iter(params).find(|(n, _)| n.eq_ignore_ascii_case(name)).map(|(_, value)| value)
 }

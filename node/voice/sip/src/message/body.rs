@@ -1,8 +1,7 @@
 //! Finds the SDP in a message body (RFC 5621).
 //!
-//! Gateways and some phones send the SDP as one of several parts, beside ISUP, a location or a
-//! picture. Other parts are ignored if they say `handling=optional` or nothing about handling.
-//! Nested parts are searched to a limited depth.
+//! Gateways and some phones send the SDP in a multipart body, alongside ISUP, a location or a picture. Other parts are
+//! ignored unless they have `handling=required`. Nested parts are searched to a limited depth.
 
 use super::address::{param_of, split_list};
 use super::{HeaderName, Headers, unquote};
@@ -10,16 +9,15 @@ use std::borrow::Cow;
 
 /// Nesting depth of multipart bodies; deeper parts are ignored.
 const DEPTH_MAX: usize = 4;
-/// Parts of one body that are read.
+/// Maximum parts parsed per body.
 const PARTS_MAX: usize = 32;
 
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum BodyContent<'a> {
     /// No SDP, and no part that we must understand.
     Nothing,
-    /// The session description.
     Description(&'a [u8]),
-    /// A part that must be understood but is not: answer 415.
+    /// A required part that we do not understand: respond with 415.
     Foreign,
 }
 
@@ -37,7 +35,7 @@ pub(crate) fn classify_body<'a>(headers: &Headers, body: &'a [u8]) -> BodyConten
             && encoding.is_some_and(|encoding| !encoding.eq_ignore_ascii_case("identity")),
         body,
     };
-    // A body with a single part must be understood, unless it says otherwise.
+    // A single-part body is required unless it is marked as optional.
     match part.content(0) {
         BodyContent::Nothing if !part.is_optional() && !part.is_multipart() => BodyContent::Foreign,
         content => content,
@@ -156,7 +154,7 @@ fn parts<'a>(body: &'a [u8], boundary: &str) -> Vec<&'a [u8]> {
     parts
 }
 
-/// Reads the headers of a part.
+/// Parses a part's headers and body.
 fn part(text: &[u8]) -> Part<'_, 'static> {
     let mut part = Part {
         // RFC 2046 §5.1: without a type it is plain text.
@@ -297,7 +295,7 @@ mod tests {
         assert!(matches!(mixed(kind, &part("")), Ok(Some(_))));
         assert!(matches!(mixed(kind, &part(";handling=optional")), Ok(Some(_))));
         assert_eq!(mixed(kind, &part(";handling=REQUIRED")), Err(()));
-        // The same as the only part of a body.
+        // The same for single-part bodies.
         assert_eq!(mixed("text/plain", "x"), Err(()));
         let optional = (HeaderName::ContentDisposition, "render;handling=optional");
         let plain = (HeaderName::ContentType, "text/plain");

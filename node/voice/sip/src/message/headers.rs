@@ -1,7 +1,6 @@
 //! Header names and the ordered list of header fields (RFC 3261 §7.3).
 //!
-//! Values are single lines: folding was undone by the parser, and `push` removes line breaks, so
-//! that no value can smuggle in a further header.
+//! Values are single lines: the parser unfolds them and `push` removes line breaks, which prevents header injection.
 
 use super::address::{CSeq, NameAddr, ReasonValue, SessionExpires, Via, ViaRef, split_list};
 use super::text::split_before;
@@ -9,14 +8,14 @@ use super::uri::Uri;
 use std::fmt;
 use std::ops::Range;
 
-/// A usual message has no more fields than this,
+/// Initial field capacity, enough for a typical message.
 const USUAL_FIELDS: usize = 16;
-/// and their values have no more bytes.
+/// Initial value capacity, enough for a typical message.
 const USUAL_VALUE_BYTES: usize = 512;
 
 macro_rules! header_names {
     ($($variant:ident $name:literal $($compact:literal)?),* $(,)?) => {
-        /// A header name; the known ones compare without text.
+        /// A header name; known names compare without a string comparison.
         #[derive(Debug, Clone, PartialEq, Eq, Hash)]
         #[non_exhaustive]
         pub enum HeaderName {
@@ -25,7 +24,7 @@ macro_rules! header_names {
         }
 
         impl HeaderName {
-            /// The name for this text, long or compact form, in any case.
+            /// Parses a header name in long or compact form, case-insensitively.
             #[must_use]
             pub fn from_text(text: &str) -> Self {
                 $(
@@ -73,14 +72,14 @@ header_names! {
 /// Header fields in order.
 #[derive(Clone, Default)]
 pub struct Headers {
-    /// The name of each field, and where its value is in `values`.
+    /// Each field's name and the range of its value in `values`.
     fields: Vec<(HeaderName, Range<usize>)>,
-    /// All values in one piece of memory, in any order.
+    /// All values in one buffer, in any order.
     values: String,
 }
 
 impl Headers {
-    /// An empty list with room for a usual message.
+    /// An empty list with capacity for a typical message.
     #[must_use]
     pub fn new() -> Self {
         Self::with_capacity(USUAL_VALUE_BYTES)
@@ -106,13 +105,13 @@ impl Headers {
         self.fields.push((name, place));
     }
 
-    /// Puts a field before all others (Via, Route).
+    /// Prepends a field (Via, Route).
     pub fn push_front(&mut self, name: HeaderName, value: impl AsRef<str>) {
         let place = self.store(value.as_ref());
         self.fields.insert(0, (name, place));
     }
 
-    /// Replaces every field of this name by one.
+    /// Replaces all fields of this name with a single one.
     pub fn set(&mut self, name: HeaderName, value: impl AsRef<str>) {
         self.remove(&name);
         self.push(name, value);
@@ -142,7 +141,7 @@ impl Headers {
         Some(at)
     }
 
-    /// Adds a value as one line, and returns its place.
+    /// Appends a value, replacing line breaks, and returns its range.
     fn store(&mut self, value: &str) -> Range<usize> {
         let start = self.values.len();
         if memchr::memchr2(b'\r', b'\n', value.as_bytes()).is_some() {
@@ -171,13 +170,13 @@ impl Headers {
         named.map(|(_, place)| self.value(place))
     }
 
-    /// Every value of this name, comma lists taken apart.
+    /// Every value of this name, with comma-separated lists split.
     #[must_use]
     pub fn list(&self, name: &HeaderName) -> Vec<&str> {
         self.get_all(name).flat_map(split_list).collect()
     }
 
-    /// True when a comma list of this name contains the token (in any case).
+    /// Whether this header's comma-separated list contains the token, ignoring case.
     #[must_use]
     pub fn has_token(&self, name: &HeaderName, token: &str) -> bool {
         self.get_all(name).any(|value| value.split(',').any(|t| t.trim().eq_ignore_ascii_case(token)))
@@ -312,9 +311,9 @@ impl fmt::Debug for Headers {
 }
 
 fn tag_of(value: &str) -> Option<&str> {
-    // Parameters start behind '>' when the address is bracketed, else at the first ';'. A quoted
-    // display name may contain '>' as well, and rfind is still right because parameters of From
-    // and To that contain one are quoted strings nobody sends.
+    // Parameters start after '>' if the address is bracketed, else at the first ';'. A quoted display name may contain
+    // '>' too, hence the reverse search. A From or To parameter could only contain one in a quoted string, which does
+    // not occur in practice.
     let rest = match value.bytes().rposition(|byte| byte == b'>') {
         Some(at) => value.get(at + 1..)?,
         None => split_before(value, b';').1,

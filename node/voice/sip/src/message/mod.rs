@@ -1,9 +1,8 @@
-//! SIP messages as typed values (RFC 3261 §7).
+//! Typed SIP messages (RFC 3261 §7).
 //!
-//! A message owns its text, so keeping one header never keeps a datagram alive. Parsing applies
-//! the limits and checks everything the exchange relies on: code behind it never meets a missing
-//! Call-ID, or a CSeq that names another method. Parsing does not judge policy (who may call) and
-//! does not interpret bodies.
+//! A message owns its text, so holding a header never pins a datagram buffer. Parsing enforces the limits and the
+//! invariants that the PBX relies on: downstream code never sees a missing Call-ID or a mismatched CSeq method. It does
+//! not apply policy (who may call) or interpret bodies.
 
 mod address;
 mod body;
@@ -58,7 +57,7 @@ pub enum Method {
 }
 
 impl Method {
-    /// The method of this name (case-sensitive, RFC 3261 §7.1).
+    /// Parses a method name (case-sensitive, RFC 3261 §7.1).
     #[must_use]
     pub fn from_name(name: &str) -> Self {
         match name {
@@ -149,7 +148,7 @@ impl Message {
 }
 
 impl Request {
-    /// The bytes on the wire; Content-Length is written from the body.
+    /// Serialises the message; Content-Length is derived from the body.
     #[must_use]
     pub fn to_bytes(&self) -> Bytes {
         let mut out = room_for(&self.headers, &self.body);
@@ -169,7 +168,7 @@ impl Request {
 }
 
 impl Response {
-    /// The bytes on the wire; Content-Length is written from the body.
+    /// Serialises the message; Content-Length is derived from the body.
     #[must_use]
     pub fn to_bytes(&self) -> Bytes {
         let mut out = room_for(&self.headers, &self.body);
@@ -211,9 +210,9 @@ impl Response {
     }
 }
 
-/// Memory for the text of a message, so that it need not be copied while it grows.
+/// A buffer sized to serialise the message without reallocating.
 fn room_for(headers: &Headers, body: &Bytes) -> String {
-    // A usual first line, and Content-Length.
+    // A typical start line, plus Content-Length.
     const REST_BYTES: usize = 96;
     let lines = headers.iter();
     let lines = lines.map(|(name, value)| name.as_str().len() + value.len() + ": \r\n".len());
@@ -240,7 +239,7 @@ fn sdp_of(headers: &Headers, body: &Bytes) -> Option<String> {
 mod tests {
     use super::*;
 
-    /// The text of a small request with these header lines.
+    /// Parses a minimal request with these header lines.
     fn request(lines: &str) -> Result<Message, RejectedMessage> {
         let text = format!(
             "OPTIONS sip:a@b SIP/2.0\r\nVia: SIP/2.0/UDP h;branch=z9hG4bKx\r\nCall-ID: c\r\n\

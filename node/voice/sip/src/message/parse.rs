@@ -1,8 +1,8 @@
-//! Turns bytes into a checked message (RFC 3261 §7, §18.3; tested with the messages of RFC 4475).
+//! Parses and validates messages (RFC 3261 §7, §18.3; tested with the messages of RFC 4475).
 //!
-//! This takes two steps: frame (start line, header lines, body), then check. A message that fails
-//! the check gets one [`repair`]. A request that still fails is answered if it contains a return
-//! address; `RejectedMessage::response` is that answer.
+//! Two steps: framing (start line, header lines, body), then validation. A message that fails validation gets one
+//! [`repair`] attempt. A request that still fails is answered with `RejectedMessage::response` if it has a return
+//! address.
 
 use super::address::{NameAddr, Via, param_of, split_list};
 use super::build::response_to;
@@ -30,7 +30,7 @@ impl ParseError {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RejectedMessage {
     pub error: ParseError,
-    /// The answer to send, if the message is a request with a usable return address.
+    /// The response to send, if the message is a request with a usable return address.
     pub response: Option<Box<Response>>,
 }
 
@@ -43,7 +43,7 @@ impl From<ParseError> for RejectedMessage {
 /// Parses one datagram or one stream frame.
 ///
 /// # Errors
-/// [`RejectedMessage`] with the fault, and with the 400 or 505 to send where one can be built.
+/// [`RejectedMessage`] with the error, and the 400 or 505 to send if one can be built.
 pub fn parse(bytes: &[u8]) -> Result<Message, RejectedMessage> {
     if bytes.len() > limits::MESSAGE_BYTES_MAX {
         return Err(ParseError::new("message too large", None).into());
@@ -53,7 +53,7 @@ pub fn parse(bytes: &[u8]) -> Result<Message, RejectedMessage> {
     let bytes = repaired.as_deref().unwrap_or(bytes);
     let end = head_end(bytes);
     let (head, body) = end.and_then(|end| bytes.split_at_checked(end)).unwrap_or((bytes, &[]));
-    // The first way is much quicker, and nearly every message takes it.
+    // Fast path: nearly every message is valid UTF-8.
     let head = str::from_utf8(head).map_or_else(|_| String::from_utf8_lossy(head), Cow::Borrowed);
     let (start, mut rest) = match first_line(&head) {
         Some((start, rest)) => (start, Cow::Borrowed(rest)),
@@ -90,6 +90,7 @@ pub fn parse_length(head: &[u8]) -> Result<usize, ParseError> {
         };
         if HeaderName::from_text(name.trim()) == HeaderName::ContentLength {
             let length = length_of(value)?;
+            // Conflicting lengths would make the frame boundary ambiguous.
             if found.is_some_and(|other| other != length) {
                 return Err(length_error("repeated with another value"));
             }
@@ -134,7 +135,7 @@ fn lines(text: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// The text before the first CRLF, and that behind it.
+/// Splits at the first CRLF.
 fn first_line(text: &str) -> Option<(&str, &str)> {
     memchr::memchr_iter(b'\n', text.as_bytes()).find_map(|at| {
         let line = text.get(..at)?.strip_suffix('\r')?;
@@ -142,7 +143,7 @@ fn first_line(text: &str) -> Option<(&str, &str)> {
     })
 }
 
-/// False if no line is folded. It reads on to the end: that lets the processor compare many bytes at once.
+/// False if no line is folded. Does not short-circuit, so that the scan can be vectorised.
 fn may_be_folded(text: &str) -> bool {
     let bytes = text.as_bytes();
     let pairs = bytes.iter().zip(bytes.get(1..).unwrap_or_default());
@@ -164,10 +165,10 @@ fn unfold(text: &str) -> String {
     out
 }
 
-/// Reads header lines, and skips those without a valid name. The first fault is kept while reading
-/// goes on, so that a request can still be answered.
+/// Parses header lines, skipping those without a valid name. Continues after an error and returns the first, so that a
+/// request can still be answered.
 fn header_lines(text: &str) -> (Headers, Option<ParseError>) {
-    // The names leave room for the source that is added to Via.
+    // Header names are not stored here, which leaves spare capacity for the source address added to Via.
     let mut headers = Headers::with_capacity(text.len());
     let mut fault = None;
     for line in lines(text) {
@@ -244,7 +245,7 @@ fn request(start: &str, headers: Headers, body: &[u8], fault: Option<ParseError>
 fn checked_body(request: &mut Request, body: &[u8]) -> Result<Bytes, ParseError> {
     let check = |request: &Request| check_request(request).and_then(|()| body_of(&request.headers, body));
     check(request).or_else(|error| {
-        // No call depends on an out-of-dialog OPTIONS, so its sender is told of the error.
+        // No call depends on an out-of-dialog OPTIONS, so report the error instead of repairing it.
         if request.method == Method::Options && request.headers.to_tag().is_none() {
             return Err(error);
         }
@@ -262,8 +263,7 @@ fn request_uri(start: &str) -> Result<Uri, ParseError> {
     if uri.headers.is_empty() { Ok(uri) } else { Err(ParseError::new("Request-URI with headers", None)) }
 }
 
-/// Builds the answer to a request that failed its check, if the request has a usable return
-/// address.
+/// Rejects an invalid request, with an error response if it has a usable return address.
 fn refuse(request: &Request, status: u16, error: ParseError) -> RejectedMessage {
     let headers = &request.headers;
     let answerable = request.method != Method::Ack
@@ -368,7 +368,7 @@ fn check_common(headers: &Headers) -> Result<(), ParseError> {
         if vias > limits::VIAS_MAX {
             return Err(ParseError::new("too many values", Some(&HeaderName::Via)));
         }
-        // The others are only echoed.
+        // Only the top Via is validated; the rest are just echoed.
         are_valid = are_valid && (vias > 1 || Via::is_valid(via));
     }
     if vias == 0 {
@@ -389,7 +389,7 @@ fn check_single(headers: &Headers, names: &[HeaderName]) -> Result<(), ParseErro
     Ok(())
 }
 
-/// Cuts the body to its declared length (RFC 3261 §18.3).
+/// Truncates the body to its declared length (RFC 3261 §18.3).
 fn body_of(headers: &Headers, body: &[u8]) -> Result<Bytes, ParseError> {
     let mut declared = None;
     for value in headers.get_all(&HeaderName::ContentLength) {
@@ -399,6 +399,7 @@ fn body_of(headers: &Headers, body: &[u8]) -> Result<Bytes, ParseError> {
         }
         declared = Some(length);
     }
+    // Content-Length is optional in a datagram; on a stream, the framer has already required it.
     let length = declared.unwrap_or(body.len());
     body.get(..length).map(Bytes::copy_from_slice).ok_or_else(|| length_error("larger than the message"))
 }

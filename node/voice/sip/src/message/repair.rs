@@ -1,7 +1,7 @@
-//! Repairs common syntax errors whose meaning is unambiguous, so that they do not cost a call.
+//! Repairs common, unambiguous syntax errors so that they do not fail a call.
 //!
-//! Only input that failed the strict check comes here, and it is checked again afterwards. Limits, conflicting
-//! dialog identifiers and a wrong Content-Length are never repaired.
+//! Runs only on input that failed strict validation, which is repeated afterwards. Limit violations, conflicting dialog
+//! identifiers and a wrong Content-Length are never repaired.
 
 use super::address::{NameAddr, Via, params_iter, split_list, valid_params};
 use super::text::split_before;
@@ -59,7 +59,7 @@ pub(super) fn address(text: &str) -> Option<String> {
     Some(NameAddr { display, uri: target, params }.to_string())
 }
 
-/// A URI without surrounding white space, an empty user or malformed parameters, and with its user escaped.
+/// Parses a URI leniently: trims whitespace, drops an empty user and malformed parameters, and escapes the user.
 pub(super) fn uri(text: &str) -> Option<Uri> {
     let text = text.trim();
     Uri::parse(text).or_else(|| {
@@ -102,7 +102,7 @@ fn top_via(field: &str) -> Option<String> {
     Some(repaired)
 }
 
-/// A message whose start line ends in a bare LF, with CRLF throughout its head. `None` for any other.
+/// Converts the head to CRLF line endings if the start line ends in a bare LF; otherwise `None`.
 pub(crate) fn line_endings(bytes: &[u8]) -> Option<Vec<u8>> {
     if bytes.get(..memchr::memchr(b'\n', bytes)?)?.ends_with(b"\r") {
         return None;

@@ -1,25 +1,23 @@
-//! Replaces (RFC 3891): the dialog whose place somebody wants. It is a header of an INVITE, or part
-//! of the address that a REFER names.
+//! The Replaces header (RFC 3891), in an INVITE or embedded in a Refer-To URI.
 
 use super::address::param_of;
 use super::uri::{Uri, unescape};
 use super::{HeaderName, ParseError};
 
-/// A dialog, as Replaces names it. The tags are those that the receiver of the header knows as its own
-/// and as its peer's.
+/// The dialog to replace. `to_tag` and `from_tag` are the recipient's local and remote tags.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Replaces {
     pub call_id: String,
-    /// The receiver's own tag. Phones leave it empty for a call that has had no response with a tag yet.
+    /// The recipient's local tag. Phones leave it empty if the call has had no tagged response yet.
     pub to_tag: String,
-    /// The tag of the receiver's peer.
+    /// The recipient's remote tag.
     pub from_tag: String,
-    /// True if the place is only wanted while the dialog is not answered.
+    /// Only replace the dialog while it is still early.
     pub early_only: bool,
 }
 
 impl Replaces {
-    /// Reads the value of the header; `None` when it breaks the grammar.
+    /// Parses the header value; `None` if malformed.
     #[must_use]
     pub fn parse(value: &str) -> Option<Self> {
         let cut = value.find(';')?;
@@ -35,7 +33,7 @@ impl Replaces {
         })
     }
 
-    /// The header within an address; `None` when the address has none.
+    /// Extracts the header embedded in a URI; `None` if there is none.
     pub fn from_uri(uri: &Uri) -> Result<Option<Self>, ParseError> {
         let headers = uri.headers.trim_start_matches('?').split('&');
         let mut named = headers.filter_map(|header| header.split_once('='));

@@ -1,13 +1,13 @@
-//! Searching and trimming the short texts of a message, byte by byte.
+//! Byte-wise search and trim for the short strings in a message.
 //!
-//! The methods of `str` decode characters, and prepare each search as if the text were long. In header values
-//! that takes most of the time. All separators of SIP are ASCII, so a cut at one never splits a character.
+//! The `str` methods decode characters and set up each search for long input, which dominates the cost on header
+//! values. All SIP separators are ASCII, so splitting at one never splits a character.
 
 pub(crate) struct AsciiSet([bool; 256]);
 
 /// The characters of a token (RFC 3261 §25.1).
 pub(crate) const TOKEN: AsciiSet = AsciiSet::new("-.!%*_+`'~").and_alphanumerics();
-/// White space within a line.
+/// Linear whitespace.
 pub(crate) const BLANK: AsciiSet = AsciiSet::new(" \t");
 
 impl AsciiSet {
@@ -37,7 +37,7 @@ impl AsciiSet {
         self.0[usize::from(byte)]
     }
 
-    /// True if the text consists of members, or is empty.
+    /// Whether every byte is in the set; true for an empty string.
     pub(crate) fn matches_all(&self, text: &str) -> bool {
         text.bytes().all(|byte| self.contains(byte))
     }
@@ -46,13 +46,13 @@ impl AsciiSet {
         text.bytes().any(|byte| self.contains(byte))
     }
 
-    /// The text before the first member, and the rest, which is empty without a member.
+    /// Splits before the first byte in the set; the rest is empty if there is none.
     pub(crate) fn split_before<'t>(&self, text: &'t str) -> (&'t str, &'t str) {
         split(text, text.bytes().position(|byte| self.contains(byte)))
     }
 }
 
-/// The same as [`str::trim`].
+/// Equivalent to [`str::trim`].
 #[inline]
 pub(crate) fn trim(text: &str) -> &str {
     let text = text.trim_ascii();
@@ -60,13 +60,13 @@ pub(crate) fn trim(text: &str) -> &str {
     if is_plain(text.as_bytes().first()) && is_plain(text.as_bytes().last()) { text } else { text.trim() }
 }
 
-/// The text before the first `separator`, and the rest, which is empty without one.
+/// Splits before the first `separator`; the rest is empty if there is none.
 #[inline]
 pub(crate) fn split_before(text: &str, separator: u8) -> (&str, &str) {
     split(text, text.bytes().position(|byte| byte == separator))
 }
 
-/// The same as [`str::split_once`], and several times quicker on short text.
+/// Equivalent to [`str::split_once`], but several times faster on short strings.
 #[inline]
 pub(crate) fn split_once(text: &str, separator: u8) -> Option<(&str, &str)> {
     let (before, rest) = split_before(text, separator);

@@ -1,19 +1,19 @@
-//! SIP URIs (RFC 3261 §19.1), and enough of `tel:` and other schemes to name them in a refusal.
+//! SIP URIs (RFC 3261 §19.1), with enough support for `tel:` and other schemes to reject them properly.
 //!
-//! Parameters are kept as written and parsed on demand: a URI that we must send back (a remote
-//! target, a route) goes out exactly as it came in.
+//! Parameters are stored verbatim and parsed on demand, so a URI that we must echo (a remote target, a route) goes out
+//! exactly as it came in.
 
 use super::text::{AsciiSet, split_before, split_once};
 use serde::{Deserialize, Serialize};
 use std::fmt::{self, Write};
 
-/// Characters that stand nowhere in a URI,
+/// Characters not allowed anywhere in a URI.
 const FORBIDDEN: AsciiSet = AsciiSet::new("<>\"\x7f").and_range(0, b' ');
-/// and those that do not stand in its user part.
+/// Characters not allowed in the user part.
 const NOT_IN_USER: AsciiSet = AsciiSet::new("@[]\\^");
 /// The characters of a host name or an IPv4 address.
 const HOST: AsciiSet = AsciiSet::new(".-_").and_alphanumerics();
-/// Parameters and headers begin with these.
+/// Characters that start the parameters or headers.
 const BEHIND_PORT: AsciiSet = AsciiSet::new(";?");
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -28,8 +28,8 @@ pub enum Scheme {
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Uri {
     pub scheme: Scheme,
-    /// User part as written (escaped), with its password; for `tel:` the number; for other
-    /// schemes everything behind the colon.
+    /// The raw (escaped) user part, including any password; the number for `tel:`; everything after the colon for other
+    /// schemes.
     pub user: Option<String>,
     /// Host name or address (IPv6 in brackets); empty unless `sip:` or `sips:`.
     pub host: String,
@@ -86,8 +86,8 @@ impl<'a> UriRef<'a> {
     }
 
     fn parse_sip(scheme: SchemeRef<'a>, rest: &'a str) -> Option<Self> {
-        // The user part may itself contain ';', '?' and '/', so '@' is looked for first. Some phones
-        // write another one into the headers (Refer-To with Replaces) without escaping it.
+        // The user part may itself contain ';', '?' and '/', so split at '@' first. Some phones put another unescaped
+        // '@' in the headers (Refer-To with Replaces).
         let (user, rest) = match split_once(rest, b'@') {
             Some((user, rest)) if valid_user(user) => (Some(user), rest),
             Some(_) => return None,
@@ -147,7 +147,7 @@ impl Uri {
         Some(unescape(split_before(user, b':').0))
     }
 
-    /// A parameter: the outer `None` means absent, the inner one without a value.
+    /// A parameter: `None` if absent, `Some(None)` if it has no value.
     #[must_use]
     pub fn param(&self, name: &str) -> Option<Option<&str>> {
         super::address::param_of(&self.params, name)
@@ -201,9 +201,8 @@ impl Uri {
         out.push_str(&self.headers);
     }
 
-    /// Compares URIs as RFC 3261 §19.1.4 requires for bindings: scheme, user and port exactly;
-    /// the host without case; and those parameters that must match even when only one side has
-    /// them.
+    /// Compares URIs as RFC 3261 §19.1.4 requires for bindings: scheme, user and port exactly; the host
+    /// case-insensitively; and the parameters that must match even when only one side has them.
     #[must_use]
     pub fn equivalent(&self, other: &Self) -> bool {
         self.scheme == other.scheme
@@ -310,15 +309,15 @@ fn valid_escapes(text: &str) -> bool {
     })
 }
 
-/// True for an IPv6 address. The grammar of RFC 3261 lets a third colon stand before an IPv4 address at its
-/// end, which is to be tolerated (RFC 5118 §4.10).
+/// Whether the text is an IPv6 address. Tolerates the extra colon before a trailing IPv4 address that the RFC 3261
+/// grammar allows (RFC 5118 §4.10).
 fn is_ipv6(text: &str) -> bool {
     let is_address = |text: &str| text.parse::<std::net::Ipv6Addr>().is_ok();
     let ends_in_ipv4 = |(_, end): (&str, &str)| end.parse::<std::net::Ipv4Addr>().is_ok();
     is_address(text) || text.split_once(":::").is_some_and(ends_in_ipv4) && is_address(&text.replacen(":::", "::", 1))
 }
 
-/// Reads `host[:port]`.
+/// Parses `host[:port]`.
 pub(super) fn parse_hostport(text: &str) -> Option<(&str, Option<u16>)> {
     let (host, port) = if text.starts_with('[') {
         let end = text.find(']')? + 1;

@@ -1,4 +1,4 @@
-//! A registrar in a table: its answers, and what the registrant does next.
+//! Drives the registrant with scripted registrar responses.
 
 use super::*;
 use crate::message::response_to;
@@ -25,7 +25,7 @@ fn account() -> Account {
     }
 }
 
-/// A registrant, the time, and the number of its next request.
+/// A registrant with a simulated clock and CSeq counter.
 struct Bench {
     registrant: Registrant,
     now: Instant,
@@ -38,7 +38,7 @@ impl Bench {
         Self { registrant: Registrant::new(account(), None, now), now, number: 0 }
     }
 
-    /// The next request. The time goes on until it is due.
+    /// Advances the clock to the next request and returns it.
     fn request(&mut self) -> Request {
         for _ in 0..2 {
             let due = self.registrant.due().expect("something is to be done");
@@ -51,7 +51,7 @@ impl Bench {
         panic!("due and not ready");
     }
 
-    /// Sends the next request and answers it; how long until something is due.
+    /// Responds to the next request, and returns the delay until the next deadline.
     fn answer(&mut self, status: u16, headers: &[(HeaderName, &str)]) -> Duration {
         let request = self.request();
         let mut response = response_to(&request, status, "", None);
@@ -112,7 +112,7 @@ fn a_longer_lifetime_is_asked_for_when_demanded() {
     assert_eq!(bench.answer(200, &[]), seconds(300));
     let refresh = bench.request();
     assert_eq!(header(&refresh, &HeaderName::Expires), "600");
-    // A demand that makes no sense is a failure like any other.
+    // A Min-Expires below the requested expiry is an ordinary failure.
     let mut bench = Bench::new();
     assert_eq!(bench.answer(423, &[(least, "60")]), seconds(10));
     assert!(bench.registrant.state().is_failing);
@@ -172,7 +172,7 @@ fn a_wrong_password_waits_longer_and_says_so() {
     assert_eq!(bench.answer(401, &[(www.clone(), again)]), seconds(40));
     let said = &bench.registrant.state().answer;
     assert_eq!(said, "401 Unauthorized: wrong username or password");
-    // The realm was learnt; another one gets nothing.
+    // Once the realm is learnt, other realms get no credentials.
     let thief = "Digest realm=\"thief\", nonce=\"3\"";
     bench.answer(401, &[(www, thief)]);
     let said = &bench.registrant.state().answer;
@@ -192,7 +192,7 @@ fn contacts_of_an_earlier_address_are_removed() {
     let response = response_to(&tidy, 200, "", None);
     bench.registrant.on_response(bench.now, 1.0, Ok(&response));
     assert_eq!(bench.pause(), seconds(100));
-    // A registrar that writes an address of its own into the list knows only one contact.
+    // A contact rewritten by the registrar is not stale.
     let mut bench = Bench::new();
     let rewritten = (HeaderName::Contact, "<sip:line@198.51.100.7:1024>");
     assert_eq!(bench.answer(200, &[rewritten]), seconds(150));
@@ -212,7 +212,7 @@ fn another_contact_is_named_from_the_next_request_on() {
     let tidy = bench.request();
     let old = format!("<{CONTACT}>");
     assert_eq!(header(&tidy, &HeaderName::Contact), old);
-    // The contact that is removed at the end is the one that the registrar has.
+    // Unregistering removes the contact that was actually registered.
     bench.registrant.unregister(bench.now);
     bench.registrant.set_contact(at(CONTACT));
     let last = bench.request();

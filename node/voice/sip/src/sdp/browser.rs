@@ -1,9 +1,8 @@
-//! The part of a description that only browsers have (JSEP, RFC 8829): credentials for the checks of the
-//! way (ICE, RFC 8839), the certificate of the handshake (RFC 8122, RFC 8842), and everything on one port
-//! (RFC 5761, RFC 9143).
+//! WebRTC-specific SDP (JSEP, RFC 8829): ICE credentials (RFC 8839), the DTLS fingerprint (RFC 8122, RFC 8842),
+//! rtcp-mux and BUNDLE (RFC 5761, RFC 9143).
 //!
-//! The browser always checks the way and begins the handshake. Where its sound comes from is learnt then,
-//! so the addresses in its description mean nothing here.
+//! The browser always runs the connectivity checks and initiates the DTLS handshake. Its media address is learnt from
+//! those, so the addresses in its SDP are ignored.
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -14,50 +13,49 @@ use strowger_types::named_enum;
 use super::crypto::SelectedMedia;
 use super::{LocalMedia, Media, OfferRejection, Sdp};
 
-/// The protocol of browsers in an `m=` line (RFC 8829 §5.1.2).
+/// The WebRTC `m=` line protocol (RFC 8829 §5.1.2).
 const PROTOCOL: &str = "UDP/TLS/RTP/SAVPF";
-/// Letters of a name and of a password in checks, at least and at most (RFC 8839 §5.4).
+/// Valid lengths of `ice-ufrag` and `ice-pwd` (RFC 8839 §5.4).
 const NAME: RangeInclusive<usize> = 4..=256;
 const PASSWORD: RangeInclusive<usize> = 22..=256;
-/// Longest name of a section.
+/// Maximum length of a `mid`.
 const MID_MAX: usize = 32;
-/// The name of our section if the browser has not given it one.
+/// Our `mid` if the browser has not assigned one.
 const MID: &str = "0";
-/// The priority of our only candidate: a host's own address (RFC 8445 §5.1.2.1).
+/// Priority of our only candidate, a host candidate (RFC 8445 §5.1.2.1).
 const PRIORITY: u32 = 2_130_706_431;
 
 named_enum! {
-    /// Which side begins the handshake (RFC 4145 §4).
+    /// Which side initiates the DTLS handshake (RFC 4145 §4).
     #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
     pub enum DtlsSetup {
-        /// The one that writes this.
+        /// The SDP's author initiates.
         Active = "active",
-        /// The other one.
+        /// The peer initiates.
         Passive = "passive",
-        /// Either, as the other one chooses.
+        /// The peer chooses.
         #[default]
         ActPass = "actpass",
     }
 }
 
-/// One side of a session with a browser.
+/// One side's WebRTC transport attributes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WebRtcAttributes {
-    /// Its name in checks (`ice-ufrag`).
+    /// `ice-ufrag`.
     pub name: String,
-    /// Its password in checks (`ice-pwd`).
+    /// `ice-pwd`.
     pub password: String,
-    /// SHA-256 of its certificate.
+    /// SHA-256 fingerprint of the DTLS certificate.
     pub fingerprint: Option<[u8; 32]>,
-    /// Whether it begins the handshake.
     pub setup: DtlsSetup,
-    /// The name of the section (`mid`).
+    /// The media section's identifier.
     pub mid: Option<String>,
-    /// Reports come at the port of the sound.
+    /// RTCP is multiplexed on the RTP port.
     pub rtcp_mux: bool,
 }
 
-/// Both sides of a session with a browser.
+/// Both sides of a WebRTC session.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NegotiatedWebRtc {
     pub ours: WebRtcAttributes,
@@ -65,7 +63,7 @@ pub struct NegotiatedWebRtc {
 }
 
 impl NegotiatedWebRtc {
-    /// True if the way and the keys stay as they are.
+    /// Whether the ICE credentials and the remote fingerprint are unchanged.
     #[must_use]
     pub fn has_same_transport(&self, other: &Self) -> bool {
         self.ours.has_same_ice_credentials(&other.ours)
@@ -75,31 +73,30 @@ impl NegotiatedWebRtc {
 }
 
 impl WebRtcAttributes {
-    /// Our side, with a name and password for checks that nobody can guess.
+    /// Our side. The ICE credentials must be unguessable.
     #[must_use]
     pub fn new(name: String, password: String, fingerprint: [u8; 32]) -> Self {
         Self { name, password, fingerprint: Some(fingerprint), setup: DtlsSetup::ActPass, mid: None, rtcp_mux: true }
     }
 
-    /// True if checks go on with the same credentials. Others mean that the browser seeks another way (RFC 8839
-    /// §4.4.1.1.1).
+    /// Whether the ICE credentials are the same; a change signals an ICE restart (RFC 8839 §4.4.1.1.1).
     #[must_use]
     pub fn has_same_ice_credentials(&self, other: &Self) -> bool {
         (&self.name, &self.password) == (&other.name, &other.password)
     }
 
-    /// The section's part for a protocol; `None` unless browsers use it.
+    /// Empty attributes if the `m=` protocol is WebRTC's, otherwise `None`.
     pub(super) fn from_protocol(protocol: &str) -> Option<Self> {
         (protocol == PROTOCOL).then(Self::default)
     }
 
-    /// Takes in an attribute. Others are dropped.
+    /// Parses an attribute, ignoring unknown ones.
     pub(super) fn parse_attribute(&mut self, name: &str, value: &str) {
         let value = value.trim();
         match name {
             "ice-ufrag" => value.clone_into(&mut self.name),
             "ice-pwd" => value.clone_into(&mut self.password),
-            // There may be several, each with another hash.
+            // There may be several, one per hash function.
             "fingerprint" => self.fingerprint = self.fingerprint.or_else(|| sha256(value)),
             "setup" => {
                 self.setup = DtlsSetup::from_name(value).unwrap_or_default();
@@ -110,7 +107,7 @@ impl WebRtcAttributes {
         }
     }
 
-    /// Takes over what the whole description says and this section does not (RFC 8839 §5.4, RFC 8122 §5).
+    /// Inherits session-level attributes that this section lacks (RFC 8839 §5.4, RFC 8122 §5).
     pub(super) fn inherit(&mut self, common: &Self) {
         if self.name.is_empty() {
             self.name.clone_from(&common.name);
@@ -124,7 +121,7 @@ impl WebRtcAttributes {
         }
     }
 
-    /// True if a browser can have written it, and we can work with it.
+    /// Whether the attributes are complete, valid and supported.
     fn is_whole(&self) -> bool {
         let fits = |text: &str, length: &RangeInclusive<usize>| {
             let is_letter = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'+' || byte == b'/';
@@ -139,17 +136,17 @@ impl WebRtcAttributes {
             && self.mid.as_ref().is_none_or(is_token)
             && self.fingerprint.is_some()
             && self.rtcp_mux
-            // We never begin the handshake.
+            // We are always the DTLS server.
             && self.setup != DtlsSetup::Passive
     }
 
-    /// The lines before all sections.
+    /// Writes the session-level attributes.
     pub(super) fn write_session_attributes(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mid = self.mid.as_deref().unwrap_or(MID);
         write!(f, "a=group:BUNDLE {mid}\r\na=ice-lite\r\n")
     }
 
-    /// The lines of the section. Its address and port are the only place where we take sound.
+    /// Writes the media-level attributes. The section's address and port are our only candidate.
     pub(super) fn write_media_attributes(&self, media: &Media, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { name, password, .. } = self;
         let mid = self.mid.as_deref().unwrap_or(MID);
@@ -169,7 +166,7 @@ impl WebRtcAttributes {
     }
 }
 
-/// The hash of a certificate, if it is SHA-256: `sha-256 12:AB:…`.
+/// Parses a SHA-256 fingerprint: `sha-256 12:AB:…`.
 fn sha256(value: &str) -> Option<[u8; 32]> {
     let (hash, digits) = value.split_once(' ')?;
     let mut bytes = [0; 32];
@@ -181,14 +178,14 @@ fn sha256(value: &str) -> Option<[u8; 32]> {
     (hash.eq_ignore_ascii_case("sha-256") && pairs.next().is_none()).then_some(bytes)
 }
 
-/// The browser's side of an offer or answer; `None` if it is of another phone.
+/// The WebRTC attributes of an offer or answer; `None` for a plain SIP phone.
 #[must_use]
 pub fn parse_webrtc(sdp: &str) -> Option<WebRtcAttributes> {
     super::parse(sdp).ok()?.audio()?.web.clone()
 }
 
-/// Both sides of a session with a browser, `None` for another phone. Each side must be one: sound is never
-/// sealed by one side only.
+/// Negotiates the WebRTC transport; `None` for a plain SIP phone. Both sides must use WebRTC or neither, so that audio
+/// is never encrypted on one side only.
 pub(super) fn negotiate_webrtc(local: &LocalMedia, theirs: &Media) -> Result<Option<NegotiatedWebRtc>, OfferRejection> {
     match (&local.web, &theirs.web) {
         (None, None) => Ok(None),
@@ -200,14 +197,14 @@ pub(super) fn negotiate_webrtc(local: &LocalMedia, theirs: &Media) -> Result<Opt
     }
 }
 
-/// The section of a browser's offer that is answered.
+/// Selects the section of a WebRTC offer to answer.
 pub(super) fn select_webrtc_media<'a>(offer: &'a Sdp, local: &LocalMedia) -> Result<SelectedMedia<'a>, OfferRejection> {
     let section = offer.audio().ok_or(OfferRejection::NoAudio)?;
     Ok(SelectedMedia { section, srtp: None, web: negotiate_webrtc(local, section)? })
 }
 
-/// Makes a section of ours one for a browser, if the far end is one. In an answer to `theirs` the browser
-/// begins the handshake, and our section has the name of its own.
+/// Adds WebRTC attributes to our section if the far end is a browser. When answering `theirs`, we take the passive DTLS
+/// role and echo its `mid`.
 pub(super) fn with_webrtc(local: &LocalMedia, plain: Media, theirs: Option<&Media>) -> Media {
     let Some(ours) = &local.web else {
         return plain;

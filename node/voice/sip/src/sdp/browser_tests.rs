@@ -1,11 +1,11 @@
-//! Tables of descriptions that browsers write and read.
+//! WebRTC offer/answer tests with browser SDP.
 
 use super::*;
 
 const PASSWORD: &str = "4Kh0u3F9xQm1tZ7cVb2nWe5r";
 const HASH: &str = "12:DF:3E:5D:49:6B:19:E5:7C:AB:4A:AD:B9:B1:3F:82:18:3B:54:02:12:DF:3E:5D:49:6B:19:E5:7C:AB:4A:AD";
 
-/// The offer of Chromium, shortened to the lines that say something about sound.
+/// A Chromium offer, trimmed to the audio-related lines.
 fn chromium() -> String {
     [
         "v=0",
@@ -38,7 +38,7 @@ fn chromium() -> String {
     .join("\r\n")
 }
 
-/// The same of Firefox, which says some of it once for all sections.
+/// A Firefox offer, which has the fingerprint at session level.
 fn firefox() -> String {
     let text = chromium().replace("0.0.0.0", "192.0.2.9");
     let (common, own) = text.split_once("m=audio").expect("a section");
@@ -87,7 +87,7 @@ fn offer_of_a_browser_is_answered_as_it_needs() {
         let theirs = answered.web.expect("a browser").theirs;
         assert_eq!((&*theirs.name, &*theirs.password), ("Vx+7", PASSWORD));
         assert_eq!(theirs.fingerprint.map(|hash| hash[..2] == [0x12, 0xdf]), Some(true));
-        // It is found by its checks, and an address of zeroes is no hold.
+        // The address comes from ICE, and an all-zero address does not mean hold.
         assert_eq!(answered.remote, None);
         assert_eq!(answered.direction, Direction::SendRecv);
         assert_eq!(answered.telephone_event, Some(110));
@@ -105,13 +105,13 @@ fn browser_answers_our_offer_and_offers_go_on() {
     assert_eq!((agreed.codec, agreed.payload_type), (Codec::Opus, 111));
     assert_eq!(agreed.web.map(|web| web.ours), ours.web);
 
-    // Another node reads our side from what we have written.
+    // Another node recovers our attributes from our last SDP.
     let read = parse_webrtc(&first).expect("ours");
     assert!(read.has_same_ice_credentials(ours.web.as_ref().expect("ours")));
     ours.web = Some(read);
     assert_eq!(offer(&ours), first, "nothing has changed");
 
-    // The browser holds, with a section of another name.
+    // The browser puts the call on hold, with a different `mid`.
     let hold = chromium().replace("a=mid:0", "a=mid:audio");
     let hold = hold.replace("sendrecv", "sendonly");
     let held = answer(&hold, &ours).expect("fits");

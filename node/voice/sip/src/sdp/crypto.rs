@@ -1,11 +1,11 @@
-//! Keys for encrypted sound (SRTP) in session descriptions (SDES, RFC 4568).
+//! SRTP key exchange in SDP (SDES, RFC 4568).
 //!
-//! A line `a=crypto` has the key of the packets that its writer sends. Phones that insist on encryption
-//! offer `RTP/SAVP`. Those for which it is optional write such lines beside `RTP/AVP` (RFC 8643), or offer
-//! both transports, one section each. All of these are understood.
+//! An `a=crypto` line carries the key for the packets that its author sends. Phones that require encryption offer
+//! `RTP/SAVP`. Those for which it is optional add such lines to `RTP/AVP` (RFC 8643), or offer one section per profile.
+//! All three are supported.
 //!
-//! Our key for a way of encryption stays as long as the leg: our last description has it. So whichever node
-//! goes on with the leg finds it there.
+//! Our key for a suite is fixed for the lifetime of the leg. It is read back from our last SDP, so any node that takes
+//! over the leg has it.
 
 use std::fmt;
 
@@ -22,34 +22,33 @@ static BASE64: GeneralPurpose = GeneralPurpose::new(
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
 );
 
-/// The ways of encryption that we offer, the best first. A phone without the last one has none. More lines
-/// would make the first message over UDP longer than networks carry in one piece.
+/// The suites we offer, in order of preference. Every SRTP phone supports the last. More lines would make the initial
+/// INVITE fragment over UDP.
 const OFFERED: [Suite; 3] = [Suite::Gcm256, Suite::Gcm128, Suite::Counter80];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CryptoAttribute {
-    /// Its number. An answer repeats that of the line it takes.
+    /// An answer echoes the tag of the line it accepts.
     pub tag: u32,
-    /// The key of the writer's packets.
+    /// The key for the packets that the SDP's author sends.
     pub key: MasterKey,
-    /// Bytes in each of these packets that name the key.
+    /// MKI length in bytes.
     pub mki: u8,
 }
 
 impl CryptoAttribute {
-    /// Reads the value of a line. `None` for one that we cannot use: another way of encryption, several
-    /// keys, or terms beyond them.
+    /// Parses the attribute value. `None` if unsupported: an unknown suite, multiple keys, or session parameters.
     pub(super) fn parse(value: &str) -> Option<Self> {
         let mut words = value.split_ascii_whitespace();
         let tag = words.next()?.parse().ok()?;
         let suite = Suite::from_name(words.next()?)?;
         let (method, key) = words.next()?.split_once(':')?;
-        // The size of a window is advice for the receiver (RFC 4568 §6.3.6).
+        // The window size hint is only advisory (RFC 4568 §6.3.6).
         let fits = words.all(|term| term.starts_with("WSH="));
         if !fits || !method.eq_ignore_ascii_case("inline") || key.contains(';') {
             return None;
         }
-        // Behind the key stand how many packets it is good for, and value and length of its name.
+        // The key is followed by its lifetime and the MKI value and length.
         let mut parts = key.split('|');
         let bytes = BASE64.decode(parts.next()?).ok()?;
         let mki = match parts.find_map(|part| part.split_once(':')) {
@@ -69,7 +68,7 @@ impl fmt::Display for CryptoAttribute {
     }
 }
 
-/// Our keys for a leg, one for each way of encryption.
+/// Our keys for a leg, one per crypto suite.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LocalSrtpKeys(Vec<MasterKey>);
 
@@ -88,7 +87,7 @@ impl LocalSrtpKeys {
 pub enum SrtpPolicy {
     #[default]
     Off,
-    /// Encrypted, if the peer can do that.
+    /// Use SRTP if the peer supports it.
     Wanted(LocalSrtpKeys),
     Required(LocalSrtpKeys),
 }
@@ -99,7 +98,7 @@ impl SrtpPolicy {
         matches!(self, Self::Required(_))
     }
 
-    /// From now on, sound that is encrypted may not go in the clear any more.
+    /// Makes optional SRTP mandatory, to prevent a downgrade to cleartext.
     pub fn require(&mut self) {
         if let Self::Wanted(keys) = self {
             *self = Self::Required(std::mem::take(keys));
@@ -114,19 +113,19 @@ impl SrtpPolicy {
     }
 }
 
-/// The section of an offer that is answered, and how its sound is encrypted.
+/// The offered section to answer, and its encryption.
 pub(super) struct SelectedMedia<'a> {
     pub(super) section: &'a Media,
-    /// Our line for the answer, and the keys of both sides.
+    /// Our `a=crypto` line for the answer, and both sides' keys.
     pub(super) srtp: Option<(CryptoAttribute, SrtpKeys)>,
-    /// The way and the keys, if the peer is a browser.
+    /// ICE and DTLS parameters, if the peer is a browser.
     pub(super) web: Option<NegotiatedWebRtc>,
 }
 
-/// Checks whether we could answer an offer under these terms.
+/// Checks whether an offer is acceptable under this SRTP policy.
 pub fn check_srtp_policy(offer: &str, protection: &SrtpPolicy) -> Result<(), NegotiateError> {
     let offer = super::parse(offer)?;
-    // The sound of a browser is always encrypted.
+    // WebRTC audio is always encrypted.
     let is_browser = offer.audio().is_some_and(|audio| audio.web.is_some());
     if !is_browser {
         choose(&offer, protection, None)?;
@@ -134,8 +133,7 @@ pub fn check_srtp_policy(offer: &str, protection: &SrtpPolicy) -> Result<(), Neg
     Ok(())
 }
 
-/// Chooses the section of an offer that has the sound, and the best of its lines: that in force, if the
-/// offer still has it.
+/// Selects an offer's audio section and its best crypto line, preferring the suite currently in use.
 fn choose<'a>(
     offer: &'a Sdp,
     protection: &SrtpPolicy,
@@ -168,9 +166,10 @@ fn choose<'a>(
     }
 }
 
-/// The same for our answer, with our own key.
+/// Selects the section and crypto line for our answer, and our key for that suite.
 pub(super) fn select_for_answer<'a>(offer: &'a Sdp, local: &LocalMedia) -> Result<SelectedMedia<'a>, OfferRejection> {
     let last = last_lines(local);
+    // Several lines mean that our last SDP was an offer, which does not show the suite that the peer chose.
     let in_force = match last.as_slice() {
         [only] => Some(only.key.suite()),
         _ => None,
@@ -182,6 +181,7 @@ pub(super) fn select_for_answer<'a>(offer: &'a Sdp, local: &LocalMedia) -> Resul
     };
     let suite = line.key.suite();
     let drawn = local.protection.keys().into_iter().flat_map(|keys| &keys.0);
+    // Prefer the key in our last SDP: a new owner generates different keys, and ours must not change mid-call.
     let mut own = last.iter().map(|line| &line.key).chain(drawn);
     let own = own.find(|key| key.suite() == suite);
     let ours = *own.ok_or(OfferRejection::NoCommonSuite)?;
@@ -190,7 +190,7 @@ pub(super) fn select_for_answer<'a>(offer: &'a Sdp, local: &LocalMedia) -> Resul
     Ok(SelectedMedia { section, srtp: Some((answer, keys)), web: None })
 }
 
-/// The keys on which an answer to our offer has agreed; `None` = sound in the clear.
+/// The keys negotiated by an answer to our offer; `None` for unencrypted audio.
 pub(super) fn keys_from_answer(theirs: &Media, local: &LocalMedia) -> Result<Option<SrtpKeys>, OfferRejection> {
     let ours = last_lines(local);
     let agreed = |has_tag: bool| {
@@ -201,7 +201,7 @@ pub(super) fn keys_from_answer(theirs: &Media, local: &LocalMedia) -> Result<Opt
             Some(SrtpKeys { ours: own.key, theirs: line.key, mki: line.mki })
         })
     };
-    // Some phones number their lines anew.
+    // Some phones renumber the tags.
     match agreed(true).or_else(|| agreed(false)) {
         Some(keys) => Ok(Some(keys)),
         None if local.protection.is_required() => Err(OfferRejection::InTheClear),
@@ -210,8 +210,7 @@ pub(super) fn keys_from_answer(theirs: &Media, local: &LocalMedia) -> Result<Opt
     }
 }
 
-/// Adds our keys to the section of an offer. A session that was agreed without any goes on so, unless that
-/// is not allowed.
+/// Adds our keys to an offer's section. A session negotiated without SRTP stays unencrypted, unless SRTP is required.
 pub(super) fn with_offer_keys(mut ours: Media, local: &LocalMedia) -> Media {
     let Some(keys) = local.protection.keys() else {
         return ours;
@@ -235,7 +234,7 @@ pub(super) fn with_offer_keys(mut ours: Media, local: &LocalMedia) -> Media {
     ours
 }
 
-/// The lines in our last description.
+/// The crypto attributes of our last SDP.
 fn last_lines(local: &LocalMedia) -> Vec<CryptoAttribute> {
     if local.protection == SrtpPolicy::Off {
         return Vec::new();

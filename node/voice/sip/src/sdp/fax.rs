@@ -1,7 +1,7 @@
-//! Fax in the place of sound (ITU-T T.38 Annex D): the terms on which two gateways agree.
+//! T.38 fax parameters (ITU-T T.38 Annex D).
 //!
-//! The two agree with each other, and the exchange passes their terms on. They are typed all the same,
-//! so that nothing reaches a gateway but what the standard knows.
+//! The two gateways negotiate end to end, and the PBX relays their parameters. They are still parsed into typed values,
+//! so that only standard attributes reach a gateway.
 
 use std::fmt;
 
@@ -11,58 +11,56 @@ use strowger_types::named_enum;
 use crate::limits;
 
 named_enum! {
-    /// How it is checked that the modems understand each other (`T38FaxRateManagement`).
+    /// How the modem training check (TCF) is handled (`T38FaxRateManagement`).
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
     pub enum RateManagement {
-        /// Each gateway checks its own modem.
+        /// Each gateway handles TCF locally.
         Local = "localTCF",
-        /// The check passes through to the other machine.
+        /// TCF is passed end to end.
         Transferred = "transferredTCF",
     }
 }
 
 named_enum! {
-    /// How lost datagrams are made good (`T38FaxUdpEC`).
+    /// How lost datagrams are recovered (`T38FaxUdpEC`).
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
     pub enum ErrorCorrection {
-        /// Each datagram repeats those before it.
+        /// Each datagram repeats earlier packets.
         Redundancy = "t38UDPRedundancy",
-        /// Each datagram has parity of those before it.
+        /// Each datagram carries parity FEC for earlier packets.
         Parity = "t38UDPFEC",
-        /// Not at all.
         Nothing = "t38UDPNoEC",
     }
 }
 
-/// The terms of one side. Those that it did not name are `None` or false.
+/// One side's T.38 parameters. Omitted ones are `None` or false.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct T38Params {
     pub version: Option<u32>,
-    /// Highest rate of the modem, in bit/s.
+    /// Maximum modem rate, in bit/s.
     pub bit_rate: Option<u32>,
-    /// The side can take out fill bits.
+    /// Supports fill bit removal.
     pub removes_fill_bits: bool,
-    /// The side can convert to and from MMR.
+    /// Supports MMR transcoding.
     pub converts_mmr: bool,
-    /// The side can convert to and from JBIG.
+    /// Supports JBIG transcoding.
     pub converts_jbig: bool,
-    /// The check of the modems.
     pub rate_management: Option<RateManagement>,
-    /// Bytes that the side can hold back.
+    /// Receive buffer size, in bytes.
     pub buffer: Option<u32>,
-    /// Longest datagram that the side takes, in bytes.
+    /// Largest accepted datagram, in bytes.
     pub datagram: Option<u32>,
     pub error_correction: Option<ErrorCorrection>,
 }
 
 impl T38Params {
-    /// Takes in an attribute of a section. Unknown ones are dropped.
+    /// Parses a media attribute, ignoring unknown ones.
     pub(super) fn parse_attribute(&mut self, name: &str, value: &str) {
         let value = value.trim();
         let number: Option<u32> = value.parse().ok();
-        // Its name alone says that a side can do something. Old gateways write `:0` and `:1` behind it.
+        // A boolean attribute is true when present, but old gateways append `:0` or `:1`.
         let can = value != "0";
-        // Their spelling differs as well.
+        // Spelling and case also vary between gateways.
         match name.to_ascii_lowercase().as_str() {
             "t38faxversion" => self.version = number,
             "t38maxbitrate" | "t38faxmaxbitrate" => self.bit_rate = number,

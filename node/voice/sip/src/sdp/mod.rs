@@ -1,7 +1,7 @@
-//! Session descriptions (SDP, RFC 8866): reads and writes what a session of voice or fax needs.
+//! Session descriptions (SDP, RFC 8866): parses and serialises the subset needed for voice and fax.
 //!
-//! The parser drops everything it does not interpret, and everything we send is written anew from
-//! typed values. For offer and answer see [`answer`].
+//! The parser drops everything it does not interpret, and all outgoing SDP is generated from typed values. For
+//! offer/answer see [`answer`].
 
 mod browser;
 mod crypto;
@@ -25,20 +25,18 @@ use std::net::IpAddr;
 use strowger_types::named_enum;
 
 named_enum! {
-    /// The direction of audio, seen from the side that wrote the SDP (RFC 8866 §6.7).
+    /// Media direction, from the perspective of the SDP's author (RFC 8866 §6.7).
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
     pub enum Direction {
         SendRecv = "sendrecv",
-        /// The writer only sends.
         SendOnly = "sendonly",
-        /// The writer only receives.
         RecvOnly = "recvonly",
         Inactive = "inactive",
     }
 }
 
 impl Direction {
-    /// The direction with this name, in any case.
+    /// Parses a direction attribute, case-insensitively.
     fn parse(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|direction| direction.as_str().eq_ignore_ascii_case(name))
     }
@@ -79,24 +77,24 @@ pub struct Payload {
 pub struct Media {
     /// `audio`, `video` …
     pub kind: String,
-    /// Port; 0 refuses or removes the medium.
+    /// 0 rejects or removes the stream.
     pub port: u16,
-    /// Transport: `RTP/AVP`, or `RTP/SAVP` for encrypted sound. Browsers have one of their own.
+    /// Transport: `RTP/AVP`, `RTP/SAVP` for SRTP, or a WebRTC profile.
     pub protocol: String,
     /// Formats as written.
     pub formats: Vec<String>,
     /// The formats that are RTP payload types with a known encoding.
     pub payloads: Vec<Payload>,
-    /// Connection address of this medium or the session; `None` for a host name.
+    /// Media-level or session-level connection address; `None` for a host name.
     pub address: Option<IpAddr>,
     /// Direction; `c=0.0.0.0` already counts as hold.
     pub direction: Direction,
     pub ptime_ms: Option<u32>,
-    /// The terms of fax, for a section that has T.38 over UDPTL.
+    /// T.38 parameters, for a T.38 over UDPTL section.
     pub fax: Option<T38Params>,
-    /// Keys for encrypted sound, as far as we know their kinds.
+    /// SDES keys with supported crypto suites.
     pub crypto: Vec<CryptoAttribute>,
-    /// The way and the keys, for a section of a browser.
+    /// ICE and DTLS attributes, for a WebRTC section.
     pub web: Option<WebRtcAttributes>,
 }
 
@@ -104,7 +102,7 @@ pub struct Media {
 pub struct Origin {
     pub user: String,
     pub session: u64,
-    /// Version; rises with every change.
+    /// Incremented on every change.
     pub version: u64,
     pub address: String,
 }
@@ -117,13 +115,13 @@ pub struct Sdp {
 }
 
 impl Sdp {
-    /// The first audio section that is not refused.
+    /// The first audio section that is not rejected.
     #[must_use]
     pub fn audio(&self) -> Option<&Media> {
         self.media.iter().find(|media| media.has_sound())
     }
 
-    /// The first section with fax that is not refused. `None` beside sound: that has precedence.
+    /// The first fax section that is not rejected. `None` if there is also audio, which takes precedence.
     #[must_use]
     pub fn fax(&self) -> Option<&Media> {
         let is_fax = |media: &&Media| media.fax.is_some() && media.port != 0;
@@ -131,7 +129,7 @@ impl Sdp {
         fax.filter(|_| self.audio().is_none())
     }
 
-    /// The section in use: sound, or fax in its place.
+    /// The active section: audio, or else fax.
     #[must_use]
     pub fn stream(&self) -> Option<&Media> {
         self.audio().or_else(|| self.fax())
@@ -139,7 +137,6 @@ impl Sdp {
 }
 
 impl Media {
-    /// True for audio that is not refused.
     fn has_sound(&self) -> bool {
         self.is_audio() && self.port != 0
     }
@@ -152,8 +149,8 @@ impl Media {
         self.kind == "audio" && is_rtp
     }
 
-    /// True if its transport has encrypted sound only, with a key beside it. With `RTP/AVP` one may stand there
-    /// too, and browsers agree on keys in another way.
+    /// Whether the profile mandates SRTP with SDES keys. `RTP/AVP` may carry optional keys too, and WebRTC negotiates
+    /// keys differently.
     #[must_use]
     pub fn is_secured(&self) -> bool {
         matches!(self.protocol.as_str(), "RTP/SAVP" | "RTP/SAVPF")
@@ -165,7 +162,7 @@ impl fmt::Display for Sdp {
         let Origin { user, session, version, address } = &self.origin;
         let family = |address: &str| if address.contains(':') { "IP6" } else { "IP4" };
         write!(f, "v=0\r\no={user} {session} {version} IN {} {address}\r\n", family(address))?;
-        // Write the address of the sound at session level too, for phones that read only that.
+        // Also write the media address at session level, for phones that read only that.
         let common = self.stream().and_then(|stream| stream.address);
         let common = common.map_or_else(|| address.clone(), |ip| ip.to_string());
         write!(f, "s=-\r\nc=IN {} {common}\r\nt=0 0\r\n", family(&common))?;
@@ -193,7 +190,7 @@ impl fmt::Display for Sdp {
             }
             for payload in &media.payloads {
                 let Payload { number, name, rate, fmtp } = payload;
-                // Opus always names two channels, whatever is sent (RFC 7587 §7).
+                // Opus always declares two channels, whatever is sent (RFC 7587 §7).
                 let channels = if name == "opus" { "/2" } else { "" };
                 write!(f, "a=rtpmap:{number} {name}/{rate}{channels}\r\n")?;
                 if let Some(fmtp) = fmtp {

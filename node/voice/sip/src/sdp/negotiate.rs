@@ -1,9 +1,8 @@
-//! Offer and answer for one audio stream (RFC 3264): G.711, G.722, Opus (RFC 7587) and telephone-event
-//! (RFC 4733), or fax (ITU-T T.38) in its place.
+//! Offer/answer for one stream (RFC 3264): audio with G.711, G.722, Opus (RFC 7587) and telephone-event (RFC 4733), or
+//! fax (ITU-T T.38).
 //!
-//! These are pure functions: our side is a [`LocalMedia`], the peer's a parsed [`Sdp`]. Further
-//! media in an offer are answered with port 0. The version in `o=` rises only when our SDP
-//! changes.
+//! Pure functions over our [`LocalMedia`] and the peer's parsed [`Sdp`]. Additional media in an offer are answered with
+//! port 0. The `o=` version is incremented only when our SDP changes.
 
 use super::text::parse_origin;
 use super::{Direction, Media, Origin, Payload, Sdp, SrtpPolicy, T38Params};
@@ -14,7 +13,7 @@ use std::net::{IpAddr, SocketAddr};
 use strowger_types::codec::Codec;
 use strowger_types::srtp::SrtpKeys;
 
-/// Most of our descriptions have fewer bytes, so that writing one takes memory once.
+/// Initial buffer capacity, enough for most of our SDPs.
 const USUAL_BYTES: usize = 512;
 
 #[must_use]
@@ -24,10 +23,10 @@ pub fn codec_of(payload: &Payload) -> Option<Codec> {
     codec.filter(|codec| payload.rate == codec.clock_rate())
 }
 
-/// Payload types we offer for telephone-event at first, with the clock rate of each; later offers keep
-/// the agreed one. Only phones with Opus may want the second.
+/// Initial telephone-event payload types and their clock rates; later offers keep the negotiated one. The second is
+/// only for phones with Opus.
 const EVENT_TYPES: [(u8, u32); 2] = [(101, 8_000), (102, 48_000)];
-/// Payload types without a fixed meaning (RFC 3551 §6).
+/// Dynamic payload types (RFC 3551 §6).
 const DYNAMIC: std::ops::RangeInclusive<u8> = 96..=127;
 const PTIME_MS: u32 = 20;
 
@@ -37,23 +36,22 @@ pub struct LocalMedia {
     pub ip: IpAddr,
     /// Port where we receive RTP.
     pub port: u16,
-    /// Codecs we accept, best first.
+    /// Accepted codecs, in order of preference.
     pub codecs: Vec<Codec>,
-    /// Whether keys may travel as telephone events (RFC 4733).
+    /// Whether DTMF may be sent as telephone events (RFC 4733).
     pub events: bool,
     pub direction: Direction,
     /// Session id in `o=`; constant for a leg.
     pub session: u64,
     /// Our last SDP. It gives the order of sections, and its version is kept if nothing changes.
     pub previous: Option<String>,
-    /// Fax on these terms takes the place of sound: we offer nothing else, and accept it if the peer
-    /// offers it.
+    /// If set, T.38 replaces audio: we offer nothing else, and accept it if the peer offers it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fax: Option<T38Params>,
-    /// Whether the sound is encrypted, and our keys for that. They never leave this process in this form.
+    /// The SRTP policy and our keys, which never leave this process in this form.
     #[serde(skip)]
     pub protection: SrtpPolicy,
-    /// Our side of the way and the keys, if the peer is a browser.
+    /// Our ICE and DTLS attributes, if the peer is a browser.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub web: Option<WebRtcAttributes>,
 }
@@ -64,51 +62,48 @@ pub struct NegotiatedMedia {
     pub sdp: String,
     /// The codec both sides send.
     pub codec: Codec,
-    /// Payload type for this codec that the peer wants.
+    /// The peer's payload type for this codec.
     pub payload_type: u8,
-    /// Payload type for this codec that we asked for. An answer to our offer may name another
-    /// (RFC 3264 §5.1).
+    /// Our payload type for this codec. An answer to our offer may use a different one (RFC 3264 §5.1).
     pub own_payload_type: u8,
-    /// Payload type for telephone-event that the peer wants.
+    /// The peer's telephone-event payload type.
     pub telephone_event: Option<u8>,
-    /// Payload type for telephone-event that we asked for. It may differ too.
+    /// Our telephone-event payload type, which may also differ.
     pub own_telephone_event: Option<u8>,
     pub event_rate: u32,
-    /// Address where the peer receives RTP; `None` when it wrote a host name, 0.0.0.0 or port 0.
+    /// Address where the peer receives RTP; `None` if its SDP has a host name, 0.0.0.0 or port 0.
     pub remote: Option<SocketAddr>,
     /// Direction from our side.
     pub direction: Direction,
     /// Packet time the peer asks for.
     pub ptime_ms: Option<u32>,
-    /// The terms of the answer if fax takes the place of sound. The codec is then the one that we would
-    /// like best afterwards.
+    /// The answer's T.38 parameters, if fax replaces audio. `codec` is then our preferred codec for after the fax.
     pub fax: Option<T38Params>,
-    /// The keys of both sides; `None` = nothing is encrypted.
+    /// Both sides' SDES keys; `None` if there are none.
     pub srtp: Option<SrtpKeys>,
-    /// The way and the keys, if the peer is a browser. It has no `remote` then.
+    /// ICE and DTLS parameters, if the peer is a browser. `remote` is then `None`.
     pub web: Option<NegotiatedWebRtc>,
 }
 
-/// The offer cannot be met: answer 488.
+/// Why an offer is not acceptable (488).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum OfferRejection {
     /// No audio over RTP.
     #[error("no audio over RTP/AVP or RTP/SAVP in the offer")]
     NoAudio,
-    /// Encrypted audio only, and we want none for this leg.
+    /// Only SRTP is offered, but it is disabled for this leg.
     #[error("only SRTP is offered, but it is disabled for this extension or trunk")]
     Encrypted,
-    /// No encrypted audio, and this leg needs it.
+    /// SRTP is required for this leg, but not offered.
     #[error("SRTP (SDES) is required for this extension or trunk")]
     InTheClear,
-    /// Encrypted audio without a key that we can use.
+    /// SRTP is offered without a usable key.
     #[error("no supported SRTP crypto suite")]
     NoCommonSuite,
     #[error("no common codec")]
     NoCommonCodec,
-    /// A browser has left out what it needs: credentials for checks, a SHA-256 of its certificate, or
-    /// reports at the port of the sound.
+    /// A WebRTC description lacks ICE credentials, a SHA-256 fingerprint or rtcp-mux.
     #[error("WebRTC requires ICE credentials, a SHA-256 fingerprint and rtcp-mux")]
     NotWhole,
     /// We have offered fax, and the answer has none.
@@ -119,10 +114,10 @@ pub enum OfferRejection {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum NegotiateError {
-    /// It is malformed: answer 400 if it is an offer, end the leg if it is an answer.
+    /// Malformed SDP: respond 400 to an offer, end the leg on an answer.
     #[error(transparent)]
     Malformed(#[from] super::SdpError),
-    /// It is well formed but cannot be met: answer 488.
+    /// Well-formed but not acceptable: respond 488.
     #[error(transparent)]
     Refused(#[from] OfferRejection),
 }
@@ -142,9 +137,9 @@ pub fn offer(local: &LocalMedia) -> String {
             }
         }
     };
-    // RFC 3264 §8: sections of an earlier SDP stay, and refused ones stay refused. Fax takes the place
-    // of sound, and sound that of fax. But if the peer had a section for each, each keeps its own: some
-    // peers look only at the first one with sound.
+    // RFC 3264 §8: earlier sections are retained, and rejected ones stay rejected. Fax and audio replace each other in
+    // the same section, unless the peer had a section for each; then each keeps its own, since some peers only look at
+    // the first audio section.
     let kind = ours.kind.clone();
     let mut media = vec![ours];
     if let Some(previous) = previous {
@@ -179,7 +174,7 @@ pub fn answer(offer: &str, local: &LocalMedia) -> Result<NegotiatedMedia, Negoti
         None => crypto::select_for_answer(&offer, local)?,
     };
     let theirs = chosen.section;
-    // Among the codecs they offer, our preference decides.
+    // Our preference order selects among the offered codecs.
     let codec = local
         .codecs
         .iter()
@@ -196,6 +191,7 @@ pub fn answer(offer: &str, local: &LocalMedia) -> Result<NegotiatedMedia, Negoti
     let mut payloads = vec![payload(payload_type, codec)];
     payloads.extend(telephone_event.map(|number| event(number, event_rate)));
     let mut ours = browser::with_webrtc(local, audio(local, payloads, direction), Some(theirs));
+    // Peers expect the answer to use the profile of their offer.
     if chosen.srtp.is_some() || theirs.protocol == "RTP/AVPF" {
         ours.protocol.clone_from(&theirs.protocol);
     }
@@ -222,7 +218,7 @@ pub fn answer(offer: &str, local: &LocalMedia) -> Result<NegotiatedMedia, Negoti
 /// Evaluates the peer's answer to our offer.
 ///
 /// # Errors
-/// [`NegotiateError`] when it is malformed, refuses what we offered or names no codec of ours.
+/// [`NegotiateError`] if it is malformed, rejects the offered stream, or has no codec in common with us.
 pub fn accept_answer(answer: &str, local: &LocalMedia) -> Result<NegotiatedMedia, NegotiateError> {
     let answer = super::parse(answer)?;
     if local.fax.is_some() {
@@ -244,6 +240,7 @@ pub fn accept_answer(answer: &str, local: &LocalMedia) -> Result<NegotiatedMedia
         .ok_or(OfferRejection::NoCommonCodec)?;
     let events = events_of(theirs, codec).filter(|_| local.events);
     let event_rate = events.map_or(codec.clock_rate(), |event| event.rate);
+    // The peer sends with the payload types of our offer, which may differ from those in its answer (RFC 3264 §5.1).
     let ours = last_audio(local).map_or_else(Vec::new, |audio| audio.payloads);
     let own = ours.iter().find(|ours| codec_of(ours) == Some(codec));
     let mut own_events = ours.iter().filter(|ours| is_telephone_event(ours));
@@ -265,9 +262,8 @@ pub fn accept_answer(answer: &str, local: &LocalMedia) -> Result<NegotiatedMedia
     })
 }
 
-/// Our last SDP again, after the peer has refused a later one. Its version is at least as high as that
-/// of the other: some peers compare only versions, and would ignore our next change under a number that
-/// they have seen.
+/// Restores our previous SDP after the peer rejected a newer one, with a version at least as high as the rejected
+/// one's. Some peers compare only versions, and would ignore our next change if it reused one they have seen.
 #[must_use]
 pub fn rollback_sdp(ours: &str, refused: &str) -> String {
     let (Ok(mut sdp), Ok(later)) = (super::parse(ours), super::parse(refused)) else {
@@ -283,8 +279,7 @@ pub fn is_telephone_event(payload: &Payload) -> bool {
     payload.name.eq_ignore_ascii_case("telephone-event") && has_rate
 }
 
-/// The telephone events that go with a codec: those at its clock rate or, if there are none, at that of
-/// G.711, as some phones with Opus have it.
+/// The telephone-event payload for a codec: at its clock rate, or else at that of G.711, as some Opus phones offer.
 fn events_of(media: &Media, codec: Codec) -> Option<&Payload> {
     let at = |rate: u32| {
         let mut events = media.payloads.iter().filter(|one| is_telephone_event(one));
@@ -297,13 +292,13 @@ fn previous(local: &LocalMedia) -> Option<Sdp> {
     super::parse(local.previous.as_deref()?).ok()
 }
 
-/// The section with sound of our last SDP.
+/// The audio section of our last SDP.
 pub(super) fn last_audio(local: &LocalMedia) -> Option<Media> {
     previous(local)?.media.into_iter().find(Media::has_sound)
 }
 
-/// The payloads that we offer. Numbers without a fixed meaning are those `known` from our last SDP, and
-/// mean nothing else than there (RFC 3264 §8.3.2).
+/// The payloads to offer. Dynamic payload types keep the mapping that they had in our last SDP, `previous` (RFC 3264
+/// §8.3.2).
 fn offered(local: &LocalMedia, known: &[Payload]) -> Vec<Payload> {
     let codecs = local.codecs.iter();
     let mut payloads: Vec<Payload> = codecs.map(|codec| payload(codec.payload_type(), *codec)).collect();
@@ -313,6 +308,7 @@ fn offered(local: &LocalMedia, known: &[Payload]) -> Vec<Payload> {
         let events = events.filter(|(_, rate)| *rate == 8_000 || rates.contains(rate));
         payloads.extend(events.map(|(number, rate)| event(number, rate)));
     }
+    // A number must not be remapped within a session, even if its codec is no longer offered.
     let mut taken: Vec<u8> = known.iter().map(|known| known.number).collect();
     for payload in &mut payloads {
         if !DYNAMIC.contains(&payload.number) {
@@ -337,6 +333,7 @@ fn agreed_direction(local: &LocalMedia, theirs: &Media) -> Direction {
 
 fn remote_of(media: &Media) -> Option<SocketAddr> {
     let ip = media.address.filter(|ip| !ip.is_unspecified())?;
+    // A browser's address is learnt from ICE, not from its SDP.
     let is_known = media.port != 0 && media.web.is_none();
     is_known.then(|| SocketAddr::new(ip, media.port))
 }
@@ -346,7 +343,7 @@ fn payload(number: u8, codec: Codec) -> Payload {
         number,
         name: codec.as_str().to_owned(),
         rate: codec.clock_rate(),
-        // We can hear a lost packet from the one behind it (RFC 7587 §6.1).
+        // We can recover a lost packet from the next one's in-band FEC (RFC 7587 §6.1).
         fmtp: (codec == Codec::Opus).then(|| "useinbandfec=1".to_owned()),
     }
 }
@@ -387,7 +384,7 @@ fn image(local: &LocalMedia, fax: T38Params) -> Media {
     }
 }
 
-/// The result when fax takes the place of sound.
+/// The negotiation result when fax replaces audio.
 fn with_fax(sdp: String, local: &LocalMedia, theirs: &Media, fax: T38Params) -> NegotiatedMedia {
     let codec = local.codecs.first().copied().unwrap_or(Codec::Pcmu);
     NegotiatedMedia {
@@ -407,8 +404,7 @@ fn with_fax(sdp: String, local: &LocalMedia, theirs: &Media, fax: T38Params) -> 
     }
 }
 
-/// The place of a section of this kind among those of our last SDP: one of its kind, or else the one in
-/// use.
+/// The index for a section of this kind in our last SDP: one of the same kind, or else the active one.
 fn place_of(kind: &str, before: &[Media]) -> usize {
     let place = |fits: &dyn Fn(&Media) -> bool| before.iter().position(fits);
     place(&|media| media.kind == kind && media.port != 0)
@@ -417,7 +413,7 @@ fn place_of(kind: &str, before: &[Media]) -> usize {
         .unwrap_or(0)
 }
 
-/// Our sections for those of an offer: `ours` for `theirs`, and all others refused.
+/// The answer's sections: `ours` in the position of `theirs`, and all others rejected.
 fn in_place(offer: &Sdp, theirs: &Media, ours: &Media) -> Vec<Media> {
     let answer = |section: &Media| {
         if std::ptr::eq(section, theirs) { ours.clone() } else { refused(section) }
@@ -425,12 +421,12 @@ fn in_place(offer: &Sdp, theirs: &Media, ours: &Media) -> Vec<Media> {
     offer.media.iter().map(answer).collect()
 }
 
-/// A refused section: port 0, at least one format (RFC 3264 §6).
+/// A rejected section: port 0, at least one format (RFC 3264 §6).
 fn refused(section: &Media) -> Media {
     Media { port: 0, payloads: Vec::new(), crypto: Vec::new(), ..section.clone() }
 }
 
-/// Writes our SDP; the version rises only when it differs from the previous one.
+/// Serialises our SDP, incrementing the version only if it differs from the previous one.
 fn write(local: &LocalMedia, media: Vec<Media>) -> String {
     let (version, address) = match local.previous.as_deref().and_then(parse_origin) {
         // RFC 3264 §8: in `o=` only the version changes, even if the media address does.

@@ -1,4 +1,4 @@
-//! Tables of offers, answers and malformed SDP.
+//! Table-driven tests of offers, answers and malformed SDP.
 
 use super::*;
 
@@ -48,16 +48,16 @@ fn each_side_has_its_own_number_for_telephone_events() {
         ("", &[], None),
     ] {
         let theirs = with(formats, maps);
-        // They made the offer: we ask for the same number.
+        // The peer offers: we answer with the same payload type.
         let answered = answer(&theirs, &local()).expect("fits");
         let both = (answered.telephone_event, answered.own_telephone_event);
         assert_eq!(both, (expected, expected), "{formats}");
-        // We offered 101, and they ask for their own number.
+        // We offer 101, and the peer answers with its own payload type.
         let offered = LocalMedia { previous: Some(offer(&local())), ..local() };
         let accepted = accept_answer(&theirs, &offered).expect("fits");
         let both = (accepted.telephone_event, accepted.own_telephone_event);
         assert_eq!(both, (expected, Some(101)), "{formats}");
-        // Our next offer keeps the agreed number.
+        // Our next offer keeps the negotiated payload type.
         let again = LocalMedia { previous: Some(answered.sdp), ..local() };
         let number = expected.unwrap_or(101);
         let line = format!("a=rtpmap:{number} telephone-event/8000\r\n");
@@ -74,7 +74,7 @@ fn only_the_wanted_codecs_are_offered_and_accepted() {
     let agreed = (answered.codec, answered.telephone_event);
     assert_eq!(agreed, (Codec::Pcma, None));
     assert!(!answered.sdp.contains("telephone-event"));
-    // An answer may name more than was offered.
+    // An answer may list more codecs than were offered.
     let accepted = accept_answer(&OFFER.replace("AVP 8 0", "AVP 0 8"), &only);
     let accepted = accepted.expect("fits");
     assert_eq!((accepted.codec, accepted.payload_type), (Codec::Pcma, 8));
@@ -91,7 +91,7 @@ fn g722_is_offered_and_accepted_with_a_clock_of_8000() {
     let ours = offer(&wide);
     assert!(ours.contains("m=audio 20000 RTP/AVP 9 0 101\r\n"), "{ours}");
     assert!(ours.contains("a=rtpmap:9 G722/8000\r\n"), "{ours}");
-    // With and without an `rtpmap`, and under another number.
+    // With and without an `rtpmap`, and with a dynamic payload type.
     for (formats, map, number) in
         [("8 9", "", 9), ("9 8", "a=rtpmap:9 G722/8000\r\n", 9), ("8 98", "a=rtpmap:98 g722/8000\r\n", 98)]
     {
@@ -117,7 +117,7 @@ fn opus_has_its_own_clock_and_numbers_that_stay() {
     }
     let offered = LocalMedia { previous: Some(ours), ..full.clone() };
     for (number, map, event, own, again) in [
-        // Keys at the clock rate of Opus, at that of G.711, and not at all.
+        // DTMF at the Opus clock rate, at that of G.711, and absent.
         (111, "97 telephone-event/48000", (Some(97), 48_000), 102, "111 0 101 97"),
         (111, "97 telephone-event/8000", (Some(97), 8_000), 101, "111 0 97 102"),
         (101, "97 speex/8000", (None, 48_000), 102, "101 0 96 102"),
@@ -166,7 +166,7 @@ fn further_media_are_refused_in_place() {
     assert_eq!(ports, [("video", 0), ("audio", 20_000), ("image", 0)]);
 }
 
-/// The terms of a usual gateway.
+/// The T.38 parameters of a typical gateway.
 fn terms() -> T38Params {
     T38Params {
         version: Some(0),
@@ -179,7 +179,7 @@ fn terms() -> T38Params {
     }
 }
 
-/// The offer of a gateway: these sections, and these attributes behind the last one.
+/// A gateway's offer with these sections, followed by these attributes.
 fn fax_offer(sections: &str, attributes: &[&str]) -> String {
     let head = "v=0\r\no=gw 1 2 IN IP4 192.0.2.7\r\ns=-\r\nc=IN IP4 192.0.2.7\r\nt=0 0\r\n";
     let lines = attributes.iter().map(|line| format!("a={line}\r\n"));
@@ -233,7 +233,7 @@ fn terms_of_fax_are_read_as_gateways_write_them() {
         let offer = parse(&fax_offer(section, attributes)).expect("valid");
         let fax = offer.fax().and_then(|media| media.fax.clone());
         assert_eq!(fax, Some(expected), "{attributes:?}");
-        // We write it so that it reads the same.
+        // It round-trips.
         let again = parse(&offer.to_string()).expect("ours");
         assert_eq!(again.fax(), offer.fax(), "{attributes:?}");
     }
@@ -247,7 +247,7 @@ fn fax_is_answered_only_when_the_other_side_has_it() {
     for (sections, ports) in [
         (image.to_owned(), &[("image", 20_000)][..]),
         (beside("m=audio 0 RTP/AVP 0"), &[("audio", 0), ("image", 20_000)]),
-        // An offer of both can do without fax.
+        // Audio wins when both are offered.
         (beside("m=audio 4000 RTP/AVP 0"), &[("audio", 20_000), ("image", 0)]),
     ] {
         let offer = fax_offer(&sections, &[]);
@@ -295,7 +295,7 @@ fn fax_takes_the_place_of_sound_and_gives_it_back() {
     assert!(back.contains("m=audio 20000 ") && !back.contains("m=image"));
     assert!(back.contains("o=strowger 77 3 "), "{back}");
 
-    // The offer of fax was refused: sound goes on, and the next change has a number of its own.
+    // The fax offer was rejected: audio continues, and the next change gets a fresh version.
     let kept = rollback_sdp(&sound, &fax);
     assert_eq!(kept, sound.replace(" 77 1 ", " 77 2 "));
     let held = LocalMedia { direction: Direction::SendOnly, previous: Some(kept), ..local() };

@@ -1,4 +1,4 @@
-//! Reads an SDP line by line, within limits.
+//! Line-by-line SDP parser, with size limits.
 
 use super::{CryptoAttribute, Direction, Media, Origin, Payload, Sdp, T38Params, WebRtcAttributes};
 use crate::limits;
@@ -34,7 +34,7 @@ struct Section<'t> {
     fmtps: Vec<(u8, &'t str)>,
 }
 
-/// Reads an SDP; unknown and malformed lines are ignored. A malformed media section counts as rejected, and is an
+/// Parses an SDP; unknown and malformed lines are ignored. A malformed media section counts as rejected, and is an
 /// error only if no usable stream remains.
 pub fn parse(text: &str) -> Result<Sdp, SdpError> {
     let mut reader = Reader::default();
@@ -56,12 +56,12 @@ pub fn parse(text: &str) -> Result<Sdp, SdpError> {
     reader.finish().map_err(|reason| SdpError { line: last, reason })
 }
 
-/// The `o=` line of an SDP that we have written, without reading the rest.
+/// Parses only the `o=` line of an SDP that we generated.
 pub(super) fn parse_origin(text: &str) -> Option<Origin> {
     origin(lines(text).find_map(|line| line.strip_prefix("o="))?).ok()
 }
 
-/// The lines of a text, without their ends.
+/// Splits text into lines, without line endings.
 fn lines(mut rest: &str) -> impl Iterator<Item = &str> {
     std::iter::from_fn(move || {
         let text = Some(rest).filter(|rest| !rest.is_empty())?;
@@ -179,8 +179,9 @@ impl Section<'_> {
         let (ip, hold) = address.unwrap_or((None, false));
         media.address = ip;
         media.direction = self.own_direction.or(direction).unwrap_or(Direction::SendRecv);
+        // Browsers use an all-zero address as a placeholder for ICE, not to signal hold.
         if hold && media.web.is_none() {
-            // This is the hold of RFC 2543: the writer has no address to receive at.
+            // RFC 2543-style hold: the sender has no address to receive on.
             media.direction = Direction::from_flags(media.direction.sends(), false);
         }
         media.ptime_ms = media.ptime_ms.or(ptime_ms);
@@ -216,7 +217,7 @@ fn origin(value: &str) -> Result<Origin, &'static str> {
     if network != "IN" {
         return Err("network type is not IN");
     }
-    // Some phones write numbers beyond 64 bits here. Only our own numbers must be equal or grow.
+    // Some phones send values that overflow 64 bits. Only our own need to be stable or increasing.
     Ok(Origin {
         user,
         session: session.parse().unwrap_or(0),
@@ -247,7 +248,7 @@ fn section<'t>(value: &'t str, fault: &mut Option<&'static str>) -> Section<'t> 
     let protocol = profiles.find(|known| protocol.eq_ignore_ascii_case(known)).unwrap_or(protocol);
     let mut formats: Vec<String> = words.map(str::to_owned).collect();
     if formats.is_empty() {
-        // Our answer repeats the section, and must be well formed (RFC 3264 §6).
+        // Our answer echoes the section, and must be well formed (RFC 3264 §6).
         formats.push("0".to_owned());
         port = port.filter(|port| *port == 0);
     }

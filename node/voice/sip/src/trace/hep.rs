@@ -1,4 +1,4 @@
-//! Mirrors SIP messages to Homer as HEP version 3 over UDP, without their secrets.
+//! Mirrors redacted SIP messages to Homer as HEP version 3 over UDP.
 //!
 //! Signalling never waits for the collector: a message that cannot be queued or sent is dropped and counted.
 
@@ -39,7 +39,7 @@ struct Captured {
 pub(super) struct Exporter {
     queue: mpsc::Sender<Captured>,
     stats: Arc<Stats>,
-    /// The Call-ID of a call's first leg by those of its other legs, in a current and a previous generation.
+    /// Maps each leg's Call-ID to that of its call's first leg, in a current and a previous generation.
     first_legs: Mutex<[HashMap<String, String>; 2]>,
 }
 
@@ -53,6 +53,7 @@ impl Exporter {
     pub(super) fn correlate(&self, call_id: &str, first_leg: &str) {
         let mut generations = self.first_legs.lock();
         let [current, previous] = &mut *generations;
+        // Rotating two generations bounds memory without dropping the most recent legs.
         if current.len() >= limits::HEP_LEGS_MAX {
             *previous = std::mem::take(current);
         }
@@ -105,7 +106,7 @@ async fn connect(address: &str) -> io::Result<UdpSocket> {
     Ok(socket)
 }
 
-/// The packet; `None` if the message is too long for one.
+/// Encodes a HEP packet; `None` if the message is too long.
 fn encode(captured: &Captured, agent_id: u32) -> Option<Vec<u8>> {
     let (flow, time) = (captured.flow, captured.since_epoch);
     let (from, to) = if captured.is_sent { (flow.local, flow.remote) } else { (flow.remote, flow.local) };
@@ -116,7 +117,7 @@ fn encode(captured: &Captured, agent_id: u32) -> Option<Vec<u8>> {
     let (family, source_chunk) = if from.is_ipv4() { (2, 3) } else { (10, 5) };
     let ip_protocol = if flow.protocol.is_reliable() { 6 } else { 17 };
     let payload = payload(&captured.bytes);
-    // Homer prefers the chunk to this header, with which an upstream B2BUA links its own legs.
+    // An upstream B2BUA correlates its legs with X-CID. Homer prefers our chunk over that header, so pass its value on.
     let upstream = payload.lines().find_map(|line| {
         let (name, value) = line.split_once(':')?;
         name.eq_ignore_ascii_case("X-CID").then(|| value.trim())

@@ -1,7 +1,7 @@
-//! The client side: repeats requests until they are answered, acknowledges refusals, times out.
+//! Client transactions: retransmit requests until answered, acknowledge non-2xx responses, and time out.
 //!
-//! INVITE: Calling → Proceeding → Completed (non-2xx) or Accepted (2xx, RFC 6026).
-//! Others: Calling → Proceeding → Completed.
+//! INVITE: Calling → Proceeding → Completed (non-2xx) or Accepted (2xx, RFC 6026). Others: Calling → Proceeding →
+//! Completed.
 
 use super::{SendClass, TransactionIo, TransactionKey, build_ack};
 use crate::message::{Method, Request, Response};
@@ -11,9 +11,8 @@ use crate::transport::Flow;
 use bytes::Bytes;
 use std::time::Duration;
 
-/// An INVITE that got only provisional responses is given up after this time, like Timer C of a
-/// proxy (RFC 3261 §16.6 step 11). Otherwise nobody would notice a callee that died while
-/// ringing.
+/// Timeout for an INVITE with only provisional responses, like a proxy's Timer C (RFC 3261 §16.6 step 11). Otherwise a
+/// callee that failed while ringing would go undetected.
 const RINGING_MAX: Duration = Duration::from_secs(300);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -24,12 +23,12 @@ enum State {
     Accepted,
 }
 
-/// The receiver of the response.
+/// The transaction user that receives the response.
 pub(crate) enum ClientOwner {
     Leg(LegToken),
     /// The sender of a request outside any leg; called once, with `None` on timeout.
     Once(Box<dyn FnOnce(Option<Response>) + Send>),
-    /// No receiver (CANCEL).
+    /// The response is ignored (CANCEL).
     Nobody,
 }
 
@@ -48,7 +47,7 @@ pub(crate) struct ClientTx {
     flow: Flow,
     state: State,
     interval: Duration,
-    /// The owner stopped waiting for the answer, so the request is not repeated.
+    /// The owner no longer waits for a response, so the request is not retransmitted.
     given_up: bool,
     pub(super) owner: ClientOwner,
     /// Distinguishes its timers from those of an earlier transaction with the same branch.
@@ -144,6 +143,7 @@ impl ClientTx {
                 return Effect::Nothing;
             }
             self.state = State::Completed;
+            // Timer K: absorb retransmitted responses (RFC 3261 §17.1.2.2).
             forget(times.t4);
             return Effect::Deliver;
         }
@@ -157,6 +157,7 @@ impl ClientTx {
                     forget(times.transaction_timeout());
                 }
             }
+            // Every 2xx is delivered, because the leg must acknowledge retransmissions and other forks (RFC 6026).
             return Effect::Deliver;
         }
         match (self.state, &self.ack) {
@@ -170,6 +171,7 @@ impl ClientTx {
                 wire.send(&self.flow, &ack, SendClass::Ordinary);
                 self.ack = Some(ack);
                 self.state = State::Completed;
+                // Timer D: repeat the ACK for as long as the peer may retransmit its response (RFC 3261 §17.1.1.2).
                 forget(times.transaction_timeout());
                 Effect::Deliver
             }
@@ -185,6 +187,8 @@ impl ClientTx {
     ) -> Effect {
         let repeats = match self.state {
             State::Calling => true,
+            // A provisional response stops only INVITE retransmissions. For other methods they also recover a lost
+            // final response (RFC 3261 §17.1.2.2).
             State::Proceeding => !self.is_invite(),
             State::Completed | State::Accepted => false,
         };
@@ -192,7 +196,7 @@ impl ClientTx {
             TransactionTimer::Retransmit => {
                 if repeats && !self.given_up {
                     wire.send(&self.flow, &self.bytes, SendClass::Ordinary);
-                    // Timer A doubles without end, Timer E up to T2 (RFC 3261 §17.1.1.2, .2.2).
+                    // Timer A doubles without bound, Timer E up to T2 (RFC 3261 §17.1.1.2, .2.2).
                     self.interval = match (self.is_invite(), self.state) {
                         (true, _) => self.interval * 2,
                         (false, State::Proceeding) => times.t2,
@@ -205,9 +209,8 @@ impl ClientTx {
                 }
                 Effect::Nothing
             }
-            // Timer B is void once an INVITE has a provisional response. A later timer was armed
-            // then, and that one counts. `interval` is set to its maximum when the first of the
-            // two fires.
+            // A provisional response to an INVITE replaces Timer B with the ringing timeout, but both stay queued.
+            // `interval` is set to its maximum when the first fires, so that only the second times out.
             TransactionTimer::GiveUp if repeats => Effect::Timeout,
             TransactionTimer::GiveUp if self.state == State::Proceeding => {
                 if self.interval == Duration::MAX {

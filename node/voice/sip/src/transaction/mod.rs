@@ -1,9 +1,8 @@
-//! Transactions (RFC 3261 §17, RFC 6026): retransmission and its absorption, both sides.
+//! Client and server transactions (RFC 3261 §17, RFC 6026): sending and absorbing retransmissions.
 //!
-//! The machines keep the bytes they repeat, not whole messages. They act through the trait
-//! `Wire` and never call upward: results for their user are returned. The leg handles a 2xx to
-//! INVITE and its ACK; the transaction then only stays alive long enough to absorb
-//! retransmissions.
+//! The state machines store the bytes to retransmit rather than whole messages. They do I/O through `TransactionIo` and
+//! never call into the transaction user; results are returned instead. The leg handles a 2xx to INVITE and its ACK; the
+//! transaction then only lingers to absorb retransmissions.
 
 mod client;
 mod server;
@@ -24,12 +23,12 @@ use std::net::IpAddr;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-/// The text of a key is seldom longer.
+/// Initial capacity, enough for most keys.
 const USUAL_KEY_BYTES: usize = 128;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TransactionKey {
-    /// Of the text. Each message looks its transaction up several times, so the hash is worked out once.
+    /// Cached hash of `text`, since each message looks its transaction up several times.
     hash: u64,
     text: Arc<str>,
 }
@@ -40,31 +39,29 @@ impl Hash for TransactionKey {
     }
 }
 
-/// Class of an outgoing message, which decides whether a quiet node may send it.
+/// Class of an outgoing message, which decides whether a fenced endpoint may send it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SendClass {
-    /// A 200 to a BYE: goes out even when this node has gone quiet.
+    /// A 200 to a BYE: sent even when the endpoint is fenced.
     ByeOk,
-    /// A 503 to a request outside dialogs: the caller should try another node, and no call of
-    /// this node is affected.
+    /// A 503 to an out-of-dialog request: it sends the caller to another node and affects no existing call.
     Refusal,
     Ordinary,
 }
 
-/// The effects of transactions on network and timers.
+/// The network and timer operations that transactions need.
 pub(crate) trait TransactionIo {
     fn send(&self, flow: &Flow, bytes: &Bytes, class: SendClass);
-    /// True when the transport delivers the message or reports its failure, so that it need not
-    /// be repeated.
+    /// Whether the transport guarantees delivery or reports failure, making retransmission unnecessary.
     fn is_reliable(&self, flow: &Flow) -> bool;
-    /// True for a source that is not limited.
+    /// Whether the source is exempt from limits.
     fn trusts(&self, source: IpAddr) -> bool;
     fn arm(&self, after: Duration, due: TimerEvent);
 }
 
 impl TransactionKey {
     fn new(text: &str) -> Self {
-        // Its key is drawn by chance, so that no sender can choose branches with equal hashes.
+        // Randomly keyed, so that a sender cannot choose colliding branches.
         static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
         Self { hash: HASHER.hash_one(text), text: text.into() }
     }
@@ -79,12 +76,12 @@ impl TransactionKey {
         Self::server(request, &request.method)
     }
 
-    /// The INVITE server transaction a CANCEL is about.
+    /// The INVITE server transaction that a CANCEL targets.
     pub(crate) fn for_cancel_target(request: &Request) -> Self {
         Self::server(request, &Method::Invite)
     }
 
-    /// The server transaction of an INVITE with these parts in its top Via. `None` for a branch of RFC 2543.
+    /// The server transaction of an INVITE with this top Via branch and sent-by. `None` for an RFC 2543 branch.
     pub(crate) fn for_invite(branch: &str, sent_by: &str) -> Option<Self> {
         let has_port = !sent_by.ends_with(']') && sent_by.contains(':');
         let no_port = if has_port { "" } else { ":0" };
@@ -137,7 +134,7 @@ pub(crate) fn build_ack(request: &Request, response: &Response) -> Request {
     ack
 }
 
-/// Makes a new request of one that was refused: it gets the next number, and a Via when it is sent.
+/// Prepares a rejected request for a retry: sets a new CSeq and removes the Via, which is added again on send.
 pub(crate) fn renumber(request: &mut Request, number: u32) {
     let cseq = format!("{number} {}", request.method);
     request.headers.remove(&HeaderName::Via);
@@ -172,7 +169,7 @@ pub(crate) fn response_flow(request: &mut Request, flow: Flow) -> Flow {
     let Some(via) = request.headers.via_ref() else {
         return flow;
     };
-    // Behind a NAT the port of the Via leads nowhere, whether the phone knows `rport` or not.
+    // Behind NAT the Via port is unreachable, whether or not the phone supports `rport`.
     let sent_by = via.host.trim_start_matches('[').trim_end_matches(']');
     let sent_by = sent_by.parse::<std::net::IpAddr>();
     let behind_nat = sent_by.is_ok_and(|ip| ip.to_canonical() != flow.remote.ip().to_canonical());

@@ -1,7 +1,7 @@
-//! The server side: answers retransmitted requests, repeats what must be repeated.
+//! Server transactions: absorb retransmitted requests and retransmit responses.
 //!
-//! INVITE: Proceeding → Completed (non-2xx) → Confirmed, or Accepted (2xx, RFC 6026).
-//! Others: Trying → Proceeding → Completed.
+//! INVITE: Proceeding → Completed (non-2xx) → Confirmed, or Accepted (2xx, RFC 6026). Others: Trying → Proceeding →
+//! Completed.
 
 use super::{SendClass, TransactionIo, TransactionKey};
 use crate::message::Request;
@@ -20,7 +20,7 @@ enum State {
     Proceeding,
     /// Final response sent; INVITE: non-2xx, waiting for the ACK.
     Completed,
-    /// INVITE: the ACK came; absorbs further ones.
+    /// INVITE: ACK received; absorbs duplicates.
     Confirmed,
     /// INVITE: 2xx sent; absorbs retransmitted INVITEs.
     Accepted,
@@ -29,7 +29,7 @@ enum State {
 #[derive(Debug)]
 pub(crate) enum Arrival {
     New,
-    /// It is a retransmission and was handled.
+    /// A retransmission, already handled.
     Absorbed,
     Full,
 }
@@ -39,10 +39,10 @@ pub(crate) enum AckMatch {
     /// A 2xx, or no transaction here: the ACK is for the leg.
     Success,
     Refusal,
-    /// Our refusal, over TCP: no further ACK can come, so the transaction is over.
+    /// Acknowledges our rejection over TCP: no duplicate can follow, so the transaction ends.
     Over,
-    /// A refusal we never sent. The node that held the address before us refused the INVITE too,
-    /// so the caller does not wait for our answer any more.
+    /// Acknowledges a rejection that we never sent. The previous holder of the address rejected the INVITE, so the
+    /// caller no longer expects our response.
     RefusedElsewhere(Option<LegToken>),
 }
 
@@ -50,12 +50,10 @@ pub(crate) enum AckMatch {
 pub(crate) struct ServerTx {
     invite: bool,
     bye: bool,
-    /// The request is outside dialogs, so refusing it affects no call.
+    /// Rejecting an out-of-dialog request affects no call.
     new: bool,
-    /// The response was 503.
     refused: bool,
-    /// Repeat a refusal only when the INVITE is repeated: one datagram with a forged source must
-    /// not make us send ten.
+    /// Resend a rejection only when the INVITE is retransmitted, so that one spoofed datagram is not amplified tenfold.
     pub(super) answers_once: bool,
     flow: Flow,
     state: State,
@@ -63,13 +61,13 @@ pub(crate) struct ServerTx {
     interval: Duration,
     /// The INVITE, until it has a final response: a CANCEL needs it.
     pub(super) request: Option<Arc<Request>>,
-    /// The leg made for the INVITE.
+    /// The leg created for the INVITE.
     pub(super) leg: Option<LegToken>,
-    /// There was no leg yet when a CANCEL came, or the ACK for another node's refusal.
+    /// A CANCEL, or the ACK for another node's rejection, arrived before there was a leg.
     pub(super) cancelled: bool,
     /// Hash of Call-ID, From tag and CSeq, for finding merged requests.
     pub(super) identity: Option<u64>,
-    /// Becomes true when our refusal of the INVITE is acknowledged.
+    /// Set when our rejection of the INVITE is acknowledged.
     pub(super) refusal_known: Arc<AtomicBool>,
 }
 
@@ -102,15 +100,15 @@ impl ServerTx {
         self.state == State::Proceeding
     }
 
-    /// True for a refusal over UDP that was repeated in vain until now.
+    /// True for a rejection retransmitted over UDP that is still unacknowledged.
     pub(super) fn lacks_ack(&self) -> bool {
         let repeats = !self.flow.protocol.is_reliable() && !self.answers_once;
         self.invite && repeats && self.state == State::Completed
     }
 
     pub(super) fn on_retransmission(&self, wire: &dyn TransactionIo) {
-        // In Accepted the leg repeats the 2xx by its own timer. Answering here too would double
-        // the traffic for a lost 200.
+        // In Accepted the leg retransmits the 2xx on its own timer. Responding here too would double the traffic for a
+        // lost 200.
         if matches!(self.state, State::Proceeding | State::Completed)
             && let Some(last) = &self.last
         {
@@ -122,7 +120,7 @@ impl ServerTx {
         wire.send(&self.flow, bytes, self.class());
     }
 
-    /// Sends a response. True when the transaction is over at once.
+    /// Sends a response. Returns true if the transaction ends immediately.
     pub(super) fn respond(
         &mut self,
         wire: &dyn TransactionIo,
@@ -146,6 +144,7 @@ impl ServerTx {
         if !self.invite {
             self.state = State::Completed;
             self.last = Some(bytes);
+            // Timer J: over UDP, keep the response for retransmitted requests (RFC 3261 §17.2.2).
             if !reliable {
                 arm(times.transaction_timeout(), TransactionTimer::Forget);
             }
@@ -167,7 +166,7 @@ impl ServerTx {
         false
     }
 
-    /// Handles an ACK; `answered` is the leg whose tag it carries.
+    /// Handles an ACK; `tagged_leg` is the leg identified by its To tag.
     pub(super) fn on_ack(
         &mut self,
         wire: &dyn TransactionIo,
@@ -188,7 +187,7 @@ impl ServerTx {
                 wire.arm(times.t4, TimerEvent::Server(key.clone(), TransactionTimer::Forget));
                 AckMatch::Refusal
             }
-            // The ACK is for an answer that the leg's old owner sent with our tag.
+            // The ACK is for a response that the leg's previous owner sent with our tag.
             State::Proceeding if self.leg.zip(answered).is_some_and(same) => AckMatch::Success,
             State::Proceeding if self.invite => {
                 self.cancelled = true;
@@ -198,7 +197,7 @@ impl ServerTx {
         }
     }
 
-    /// Handles a timer. True when the transaction is over.
+    /// Handles a timer. Returns true if the transaction has ended.
     pub(super) fn on_timer(
         &mut self,
         wire: &dyn TransactionIo,
@@ -217,6 +216,7 @@ impl ServerTx {
                 }
                 false
             }
+            // Timer H stays queued after the ACK, so it counts only while the rejection is unacknowledged.
             TransactionTimer::GiveUp => self.state == State::Completed,
             TransactionTimer::Forget => true,
         }

@@ -1,7 +1,6 @@
-//! All live transactions, in shards; their number is limited. When many are live, one source has a
-//! part of them at most.
+//! The sharded, bounded table of live transactions. Under pressure, each source is limited to a share of it.
 //!
-//! A shard's lock is never held while a leg or the handler is called.
+//! A shard's lock is never held while calling a leg or the handler.
 
 use super::client::{ClientOwner, ClientTx, Effect};
 use super::server::{AckMatch, Arrival, ServerTx};
@@ -19,10 +18,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-/// A map whose keys bring their hash with them.
+/// A map whose keys carry a precomputed hash.
 type ByHash<K, V> = HashMap<K, V, BuildHasherDefault<Hashed>>;
 
-/// Passes a hash on as it is.
+/// Passes a precomputed hash through unchanged.
 #[derive(Default)]
 struct Hashed(u64);
 
@@ -41,17 +40,17 @@ impl Hasher for Hashed {
     }
 }
 
-/// The shard for a hash. It is chosen by bits in the middle, because the maps use those at both ends.
+/// The shard for a hash. Uses the middle bits, because the maps use the high and low ones.
 fn shard_of(hash: u64) -> usize {
     usize::try_from((hash >> 32) % limits::SHARDS as u64).unwrap_or(0)
 }
 
 #[derive(Default)]
 struct Shard {
-    /// Boxed, since there are many, and a map that grows moves all of them.
+    /// Boxed, because there are many and a growing map moves them all.
     servers: ByHash<TransactionKey, Box<ServerTx>>,
     clients: ByHash<TransactionKey, ClientTx>,
-    /// That of the latest client transaction.
+    /// Generation of the latest client transaction.
     generation: u32,
 }
 
@@ -123,6 +122,7 @@ impl TransactionTable {
             of_source.fetch_sub(1, Ordering::Relaxed);
             if let Some(identity) = gone.identity {
                 let mut merged = self.merged(identity).lock();
+                // Remove the entry only if it still belongs to this transaction.
                 if merged.get(&identity) == Some(key) {
                     merged.remove(&identity);
                 }
@@ -136,12 +136,12 @@ impl TransactionTable {
         Some(gone.owner)
     }
 
-    /// True if a request like this one came before.
+    /// Whether a server transaction with this key exists.
     pub(crate) fn is_known(&self, key: &TransactionKey) -> bool {
         self.shard(key).lock().servers.contains_key(key)
     }
 
-    /// Finds or makes the server transaction of a request.
+    /// Finds or creates the server transaction for a request.
     pub(crate) fn on_request(
         &self,
         wire: &dyn TransactionIo,
@@ -167,8 +167,8 @@ impl TransactionTable {
         Arrival::New
     }
 
-    /// True when another live transaction carries the same out-of-dialog request: a proxy forked
-    /// it and it came twice (RFC 3261 §8.2.2.2). The first one is remembered.
+    /// Detects a merged request: another live transaction carries the same out-of-dialog request, forked by a proxy
+    /// (RFC 3261 §8.2.2.2). Records the first one seen.
     pub(crate) fn is_merged(&self, key: &TransactionKey, request: &Request) -> bool {
         let headers = &request.headers;
         let cseq = headers.cseq_number();
@@ -200,7 +200,7 @@ impl TransactionTable {
         true
     }
 
-    /// Sends a response, and forgets the request.
+    /// Sends a response and removes the transaction.
     pub(crate) fn respond_once(&self, wire: &dyn TransactionIo, key: &TransactionKey, bytes: &Bytes) {
         let mut shard = self.shard(key).lock();
         if let Some(server) = shard.servers.get(key) {
@@ -209,15 +209,14 @@ impl TransactionTable {
         }
     }
 
-    /// From now on, repeats a refusal of this INVITE only when the INVITE is repeated.
+    /// Resends a rejection of this INVITE only when the INVITE is retransmitted.
     pub(crate) fn disable_retransmit(&self, key: &TransactionKey) {
         if let Some(server) = self.shard(key).lock().servers.get_mut(key) {
             server.answers_once = true;
         }
     }
 
-    /// Ties an INVITE to its leg. `None` when the INVITE is gone, otherwise whether it was
-    /// cancelled already.
+    /// Attaches a leg to an INVITE. `None` if the transaction is gone, otherwise whether it was already cancelled.
     pub(crate) fn attach_leg(&self, key: &TransactionKey, leg: LegToken) -> Option<bool> {
         let mut shard = self.shard(key).lock();
         let server = shard.servers.get_mut(key)?;
@@ -248,7 +247,7 @@ impl TransactionTable {
         }
     }
 
-    /// A flag that becomes true when the refusal of this INVITE is acknowledged.
+    /// A flag that is set when the rejection of this INVITE is acknowledged.
     pub(crate) fn rejection_ack_flag(&self, key: &TransactionKey) -> Arc<AtomicBool> {
         let shard = self.shard(key).lock();
         let server = shard.servers.get(key);
@@ -263,8 +262,8 @@ impl TransactionTable {
         }
     }
 
-    /// Forgets a request whose final response was given by a leg that has left this node since. The
-    /// response may have been lost, and the leg comes back to give it again.
+    /// Removes a transaction answered by a leg that has since left this node. The response may have been lost, and the
+    /// returning leg must be able to send it again.
     pub(crate) fn forget_answered(&self, key: &TransactionKey) {
         let mut shard = self.shard(key).lock();
         if shard.servers.get(key).is_some_and(|server| !server.is_open()) {
@@ -272,7 +271,7 @@ impl TransactionTable {
         }
     }
 
-    /// Handles an ACK that carries the tag of the leg `answered`.
+    /// Handles an ACK whose To tag identifies `tagged_leg`.
     pub(crate) fn on_ack(
         &self,
         wire: &dyn TransactionIo,
@@ -290,7 +289,7 @@ impl TransactionTable {
         acked
     }
 
-    /// Handles a timer. Returns the source of an INVITE if nobody has acknowledged our refusal of it.
+    /// Handles a timer. Returns the INVITE's source if our rejection was never acknowledged.
     pub(crate) fn on_server_timer(
         &self,
         wire: &dyn TransactionIo,
@@ -322,6 +321,7 @@ impl TransactionTable {
         shard.generation = shard.generation.wrapping_add(1);
         let mut client = ClientTx::new(request, flow, owner, shard.generation);
         client.start(wire, &self.times, key);
+        // A deterministic branch can replace an earlier transaction, whose slot must be released.
         if shard.clients.insert(key.clone(), client).is_some() {
             self.live.fetch_sub(1, Ordering::Relaxed);
         }
@@ -365,11 +365,12 @@ impl TransactionTable {
         let client = shard.clients.get_mut(key)?;
         match client.on_response(wire, &self.times, key, response) {
             Effect::Deliver => Some(client.hand_over(response)),
+            // Not `None`, or an absorbed retransmission would be handled as a stray response.
             Effect::Nothing | Effect::Timeout | Effect::Over => Some(ClientOwner::Nobody),
         }
     }
 
-    /// Handles a timer. Returns the owner if it must be told of a timeout.
+    /// Handles a timer. Returns the owner if it must be notified of a timeout.
     pub(crate) fn on_client_timer(
         &self,
         wire: &dyn TransactionIo,
@@ -399,8 +400,7 @@ impl TransactionTable {
 }
 
 impl ClientTx {
-    /// The owner to deliver to. One that is called only once is given away with the final
-    /// response.
+    /// The owner to deliver to. A one-shot callback is taken only for the final response.
     fn hand_over(&mut self, response: &Response) -> ClientOwner {
         match &self.owner {
             ClientOwner::Leg(token) => ClientOwner::Leg(*token),
@@ -420,7 +420,7 @@ mod tests {
     use std::net::SocketAddr;
     use std::time::Duration;
 
-    /// A network that takes everything, and trusts one source.
+    /// Discards all messages, records timers, and trusts one source.
     #[derive(Default)]
     struct Void {
         timers: Mutex<Vec<TimerEvent>>,

@@ -1,9 +1,8 @@
-//! The table of TCP connections: their limits, and which of them are closed first.
+//! The TCP connection table: limits and eviction order.
 //!
-//! A connection is *needed* while a phone is registered over it or a call uses it. An unneeded
-//! one is closed after [`limits::CONNECTION_UNNEEDED_MAX`], or earlier when the table is full:
-//! then the source with the most unneeded connections loses its oldest. So a new phone can always
-//! connect, however many idle connections others hold.
+//! A connection is *in use* while a registration or call uses it. An unused one is closed after
+//! [`limits::CONNECTION_UNUSED_MAX`], or earlier when the table is full: the source with the most unused connections
+//! then loses its oldest. A new phone can therefore always connect, however many idle connections others hold.
 
 use super::guard::source_key;
 use crate::limits;
@@ -21,20 +20,20 @@ pub(super) struct Connection {
     pub(super) task: Option<JoinHandle<()>>,
     /// True when the peer connected to us.
     accepted: bool,
-    /// When it was made, or until when it is needed.
+    /// In use until this time; initially the creation time.
     needed_at: Instant,
     pub(super) proof: PeerVerification,
-    /// Dropped with the connection, which wakes those who watch it.
+    /// Dropped with the connection, which wakes its watchers.
     pub(super) open: Option<watch::Sender<()>>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum PeerVerification {
-    /// TLS is not agreed on yet, or the connection has none.
+    /// The TLS handshake is incomplete, or the connection is not TLS.
     None,
-    /// Nobody had to prove anything at the peer's address.
+    /// No client certificate was expected from the peer's address.
     Unasked,
-    /// It is these far ends, by their names.
+    /// A certificate was requested, and matches these named clients.
     Asked(Vec<String>),
 }
 
@@ -66,15 +65,15 @@ impl ConnectionTable {
             by_id: HashMap::new(),
             by_peer: HashMap::new(),
             per_source: HashMap::new(),
-            // Ids start at a random number, so that a flow that another process wrote down never
-            // names one of our connections.
+            // IDs start at a random value, so that a flow persisted by another process never matches one of our
+            // connections.
             next_id: rand::random::<u64>() >> 1,
             places,
         }
     }
 
-    /// Makes room for one more connection of this peer. `None` when there is no room; otherwise
-    /// the tasks of the connections that were closed for it, already aborted.
+    /// Frees a slot for a new connection from this peer. Returns the already aborted tasks of the evicted connections,
+    /// or `None` if no slot is available.
     pub(super) fn make_room(&mut self, peer: IpAddr, trusted: bool, now: Instant) -> Option<Vec<JoinHandle<()>>> {
         let source = source_key(peer);
         let held = self.per_source.get(&source).copied().unwrap_or(0);
@@ -95,8 +94,7 @@ impl ConnectionTable {
         (self.by_id.len() < self.places).then_some(gone)
     }
 
-    /// Closes the oldest unneeded connections of one source, or of the source that has most of
-    /// them.
+    /// Closes the oldest unused connections of `source`, or of the source that has the most.
     fn close_unneeded(&mut self, source: Option<IpAddr>, count: usize, now: Instant) -> Vec<JoinHandle<()>> {
         let mut unneeded: HashMap<IpAddr, Vec<(Instant, u64)>> = HashMap::new();
         for (id, connection) in &self.by_id {
@@ -110,7 +108,7 @@ impl ConnectionTable {
         let most = unneeded.into_values().max_by_key(|held| (held.len(), std::cmp::Reverse(oldest(held))));
         let mut most = most.unwrap_or_default();
         most.sort_unstable();
-        // Keep at least one of several: it may belong to the same phone that connects now.
+        // Spare at least one of several: it may belong to the phone that is connecting now.
         let count = count.min(most.len().div_ceil(2));
         let ids = most.into_iter().take(count).map(|(_, id)| id);
         ids.filter_map(|id| self.close(id)).collect()
@@ -122,8 +120,8 @@ impl ConnectionTable {
         Some(task)
     }
 
-    /// Closes connections that were not needed for a long time. Connections that we made are left
-    /// for the peer to close. Returns how many were closed.
+    /// Closes inbound connections that have been unused for too long, and returns how many. Outbound ones are left for
+    /// the peer to close.
     pub(super) fn sweep(&mut self, now: Instant, is_peer: impl Fn(IpAddr) -> bool) -> usize {
         let idle = |connection: &Connection| {
             connection.accepted
@@ -138,14 +136,14 @@ impl ConnectionTable {
         idle.len()
     }
 
-    /// The connections whose peers were never asked to prove who they are.
+    /// The connections whose peers were never asked for a client certificate.
     pub(super) fn without_cert_request(&self) -> Vec<(u64, SocketAddr)> {
         let all = self.by_id.iter();
         let unasked = all.filter(|(_, connection)| connection.proof == PeerVerification::Unasked);
         unasked.map(|(id, connection)| (*id, connection.remote)).collect()
     }
 
-    /// Marks a connection as needed for the time `lasts` from now.
+    /// Marks a connection as in use for `ttl` from now.
     pub(super) fn keep_open(&mut self, id: u64, now: Instant, lasts: Duration) {
         if let Some(connection) = self.by_id.get_mut(&id) {
             connection.needed_at = connection.needed_at.max(now + lasts);
@@ -180,6 +178,7 @@ impl ConnectionTable {
     pub(super) fn remove(&mut self, id: u64) -> Option<Connection> {
         let connection = self.by_id.remove(&id)?;
         let peer = (connection.local, connection.remote);
+        // A newer connection between the same addresses may have replaced this entry.
         if self.by_peer.get(&peer) == Some(&id) {
             self.by_peer.remove(&peer);
         }

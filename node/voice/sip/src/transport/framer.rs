@@ -1,4 +1,4 @@
-//! Cuts a byte stream into messages by Content-Length (RFC 3261 §18.3, RFC 5626 §3.5.1).
+//! Frames a byte stream into messages by Content-Length (RFC 3261 §18.3, RFC 5626 §3.5.1).
 
 use crate::limits;
 use crate::message::{ParseError, parse_length};
@@ -6,7 +6,7 @@ use crate::message::{ParseError, parse_length};
 #[derive(Debug, PartialEq, Eq)]
 pub enum Frame {
     Message(Vec<u8>),
-    /// A double CRLF: the peer expects a CRLF as answer.
+    /// A double-CRLF keepalive; the peer expects a CRLF pong.
     Ping,
 }
 
@@ -43,12 +43,13 @@ impl Framer {
             self.scanned = 0;
             return Ok(Some(Frame::Ping));
         }
-        // A lone CRLF before a message (or a pong) means nothing (RFC 3261 §7.5).
+        // Ignore a lone CRLF before a message, or a pong (RFC 3261 §7.5).
         if self.buffer.starts_with(b"\r\n") && self.buffer.len() > 3 {
             self.buffer.drain(..2);
             self.scanned = 0;
             return self.next_frame_behind_crlf();
         }
+        // This may be the start of a ping that is split across reads.
         if self.buffer == b"\r\n" || self.buffer == b"\r\n\r" {
             return Ok(None);
         }
@@ -63,6 +64,7 @@ impl Framer {
     }
 
     fn message(&mut self) -> Result<Option<Frame>, ParseError> {
+        // Back up three bytes, since the blank line may straddle two reads.
         let from = self.scanned.saturating_sub(3);
         let found = self.buffer.get(from..).and_then(|rest| rest.windows(4).position(|w| w == b"\r\n\r\n"));
         let Some(found) = found else {

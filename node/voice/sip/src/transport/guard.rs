@@ -1,18 +1,15 @@
-//! Limits how much a source may send, before anything is parsed.
+//! Per-source rate limiting, applied before parsing.
 //!
-//! Trusted networks are never limited. A phone that is registered or has a call (a *known flow*)
-//! has an allowance of its own, and so has each trunk and fixed device of the site (a *peer*):
-//! other senders at the same address cannot use it up. Known flows behind one address have a
-//! ceiling together, so that a phone that takes many ports does not get many allowances. All other
-//! senders behind one address share one allowance; part of it is reserved for those that have sent
-//! little. Datagrams that cannot be a SIP message have a small allowance of their own.
-//! Connections that begin with TLS have such an allowance too, because each costs much reckoning.
+//! Trusted networks are exempt. A phone that is registered or in a call (a *known flow*) has its own budget, as does
+//! each of the site's trunks and fixed devices (a *peer*), so other senders at the same address cannot exhaust it.
+//! Known flows at one address share an aggregate cap, so a phone cannot multiply its budget by using many ports. All
+//! other senders at an address share one budget, plus a reserve for low-volume senders. Datagrams that cannot be SIP
+//! have a small separate budget. So do TLS handshakes, which are CPU-intensive.
 //!
-//! Sources that are held back have that reserve only, or nothing at all. This concerns neither known
-//! flows nor peers.
+//! Throttled sources get only the reserve, and banned sources nothing. Neither affects known flows or peers.
 //!
-//! Every table is bounded. When the table of sources is full, idle sources are forgotten; if
-//! there are none, unknown sources share one allowance.
+//! Every table is bounded. When the source table is full, idle sources are evicted; if there are none, new sources
+//! share one budget.
 
 use crate::limits;
 use parking_lot::Mutex;
@@ -21,7 +18,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::{Duration, Instant};
 
-/// An address block, `address/prefix`.
+/// A CIDR block, `address/prefix`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Network {
     address: IpAddr,
@@ -29,14 +26,13 @@ pub struct Network {
 }
 
 impl Network {
-    /// A block with this many leading bits. A prefix longer than the address means the whole
-    /// address.
+    /// A prefix longer than the address matches only that address.
     #[must_use]
     pub fn new(address: IpAddr, prefix: u8) -> Self {
         Self { address, prefix }
     }
 
-    /// Reads `10.0.0.0/8` or a single address.
+    /// Parses `10.0.0.0/8` or a single address.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let Some((address, prefix)) = text.split_once('/') else {
@@ -49,7 +45,7 @@ impl Network {
         (prefix <= longest).then_some(Self::new(address, prefix))
     }
 
-    /// True for a block that is no larger than what counts as one source.
+    /// Whether the block is no larger than a single source; see `source_key`.
     fn is_one_source(&self) -> bool {
         self.prefix >= if self.address.is_ipv4() { 32 } else { 64 }
     }
@@ -68,8 +64,7 @@ impl Network {
 
 #[derive(Debug, Clone)]
 pub struct RateLimits {
-    /// Messages of each kind per second from one address, with a burst of twice as many; 0 means
-    /// no limit.
+    /// Messages of each kind per second per address, with a burst of twice that; 0 disables the limit.
     pub per_source_rps: u32,
     /// Networks that are not limited.
     pub trusted: Vec<Network>,
@@ -93,16 +88,15 @@ impl Peers {
     }
 }
 
-/// How far senders at a source are held back that are neither known flows nor peers.
+/// The restriction on a source's senders that are neither known flows nor peers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SourceRestriction {
-    /// They share a small allowance, of which those have something that have sent little.
+    /// They get only the small reserve for low-volume senders.
     Slowed,
     Banned,
 }
 
-/// The host that a limit applies to: an IPv4 address, or the /64 network that an IPv6 host
-/// usually has for itself.
+/// The rate limit key of an address: the IPv4 address, or the /64 that an IPv6 host typically owns.
 pub(crate) fn source_key(ip: IpAddr) -> IpAddr {
     match ip.to_canonical() {
         IpAddr::V6(v6) => IpAddr::V6(Ipv6Addr::from_bits(v6.to_bits() & !u128::from(u64::MAX))),
@@ -110,18 +104,18 @@ pub(crate) fn source_key(ip: IpAddr) -> IpAddr {
     }
 }
 
-/// Kind of a message, for limits. A flood of one kind does not affect the others.
+/// Message class for rate limiting. A flood of one kind does not affect the others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind {
-    /// Continues or ends something. A call that was admitted must be able to end, even if its
-    /// source tries to start too many others.
+    /// Responses, ACK, BYE and CANCEL. An admitted call must be able to end even if its source is starting too many
+    /// others.
     Onward,
     Invite,
     Register,
     Other,
-    /// The beginning of a connection over TLS.
+    /// A new TLS connection.
     Handshake,
-    /// No SIP message.
+    /// Not a SIP message.
     Junk,
 }
 
@@ -152,7 +146,7 @@ impl Kind {
         }
     }
 
-    /// Messages of this kind that are allowed for each request that may start something.
+    /// This kind's rate, relative to that of initial requests.
     fn share(self) -> f64 {
         match self {
             Self::Onward => 8.0,
@@ -162,9 +156,9 @@ impl Kind {
     }
 }
 
-/// One allowance for each kind of message.
+/// One token bucket per message kind.
 struct Allowance {
-    /// The rest of each allowance, as a fraction of the burst: 1 is all of it.
+    /// Each bucket's level as a fraction of its burst; 1 is full.
     left: [f64; KINDS],
     filled_at: Instant,
 }
@@ -174,7 +168,7 @@ impl Allowance {
         Self { left: [1.0; KINDS], filled_at: now }
     }
 
-    /// Takes one message of this kind at `rate` messages a second.
+    /// Charges one message of this kind, at a base `rate` per second.
     fn take(&mut self, kind: Kind, rate: f64, now: Instant) -> bool {
         let idle = now.saturating_duration_since(self.filled_at);
         self.filled_at = now;
@@ -184,7 +178,7 @@ impl Allowance {
         }
         let one = 1.0 / (rate * BURST_S * kind.share()).max(1.0);
         match self.left.get_mut(kind as usize) {
-            // Rounding errors must not cost the last message.
+            // Tolerate rounding error, which would otherwise reject the last message of a burst.
             Some(left) if *left >= one * 0.999_999 => {
                 *left -= one;
                 true
@@ -194,29 +188,28 @@ impl Allowance {
     }
 }
 
-/// A burst is as many messages as the rate allows in this many seconds.
+/// Burst size, in seconds' worth of the rate.
 const BURST_S: f64 = 2.0;
 
-/// How many times more messages a second a trunk or fixed device may send than another source.
+/// Rate multiplier for trunks and fixed devices.
 const PEER_FACTOR: f64 = 4.0;
 
-/// How many times more messages a second all known flows of a source may send than one of them. So
-/// hundreds of ordinary phones fit behind one address.
+/// Aggregate rate of a source's known flows, as a multiple of one flow's. Enough for hundreds of ordinary phones behind
+/// one address.
 const KNOWN_FACTOR: f64 = 8.0;
 
-/// A reserve at a source that has used up its allowance, for senders behind it that have sent
-/// little. So a phone can register although its neighbour floods us.
+/// A reserve for low-volume senders at a source that has exhausted its budget, so that a phone can register despite a
+/// noisy neighbour.
 struct Reserve {
     allowance: Allowance,
-    /// Messages in this period, by port. Several ports may share a counter; a new period
-    /// distributes them differently.
+    /// Messages in this period, by port hash. Ports may collide, so each period rehashes them.
     sent: Box<[u8; 256]>,
     since: Instant,
     mixer: RandomState,
 }
 
 impl Reserve {
-    /// Length of a period. Phones repeat a request several times within it.
+    /// Long enough for a phone to retransmit a request several times.
     const PERIOD: Duration = Duration::from_secs(4);
     /// Messages that one port may send in one period: a registration with its retransmissions.
     const SENT_MAX: u8 = 16;
@@ -235,15 +228,16 @@ impl Reserve {
         let Some(sent) = self.sent.get_mut(usize::from(place)) else {
             return false;
         };
+        // Rejected messages count too, so that a noisy port stays out of the reserve for the whole period.
         *sent = sent.saturating_add(1);
         *sent <= Self::SENT_MAX && self.allowance.take(kind, rate, now)
     }
 }
 
-/// The remaining allowance of one source.
+/// Rate limit state of one source.
 struct Source {
     allowance: Allowance,
-    /// The allowance of all its known flows together.
+    /// The aggregate budget of its known flows.
     known: Allowance,
     reserve: Option<Reserve>,
 }
@@ -258,7 +252,7 @@ struct Known {
 struct Tables {
     peers: Peers,
     held: HashMap<IpAddr, SourceRestriction>,
-    /// The same for networks with many sources. There are few.
+    /// Restrictions on whole networks; few enough for a linear scan.
     held_networks: Vec<(Network, SourceRestriction)>,
     sources: HashMap<IpAddr, Source>,
     flows: HashMap<SocketAddr, Known>,
@@ -297,7 +291,7 @@ impl FloodGuard {
         self.tables.lock().peers.contains(ip)
     }
 
-    /// True for a trusted network, a trunk, a fixed device or a phone that has logged in.
+    /// True for a trusted network, a trunk, a fixed device or an authenticated phone.
     pub(super) fn is_known(&self, remote: SocketAddr, now: Instant) -> bool {
         self.trusts(remote.ip()) || {
             let tables = self.tables.lock();
@@ -306,7 +300,7 @@ impl FloodGuard {
         }
     }
 
-    /// Remembers until `until` that a phone is known at this address and port.
+    /// Marks this address and port as a known flow until `until`.
     pub(super) fn mark_known(&self, remote: SocketAddr, now: Instant, until: Instant) {
         let mut tables = self.tables.lock();
         let flows = &mut tables.flows;
@@ -323,12 +317,12 @@ impl FloodGuard {
         }
     }
 
-    /// Takes a message from the allowance of its sender; false when nothing is left.
+    /// Charges a message to its sender's budget; false if that is exhausted.
     pub(super) fn admit(&self, remote: SocketAddr, now: Instant, message: &[u8]) -> bool {
         self.is_unlimited(remote) || self.takes(remote, now, Kind::of(message))
     }
 
-    /// The same for a peer that wants to begin TLS, which has an allowance of its own.
+    /// Like `admit`, for a TLS handshake, which has its own budget.
     pub(super) fn admit_handshake(&self, remote: SocketAddr, now: Instant) -> bool {
         self.is_unlimited(remote) || self.takes(remote, now, Kind::Handshake)
     }
@@ -340,6 +334,7 @@ impl FloodGuard {
     fn takes(&self, remote: SocketAddr, now: Instant, kind: Kind) -> bool {
         let mut rate = f64::from(self.limits.per_source_rps);
         let mut tables = self.tables.lock();
+        // Junk is never charged to a known flow, so that spoofed garbage cannot drain its budget.
         if kind != Kind::Junk
             && let Some(known) = tables.flows.get_mut(&remote)
             && known.until > now
@@ -369,7 +364,7 @@ impl FloodGuard {
 }
 
 impl Tables {
-    /// How far this source is held back.
+    /// The strictest restriction that applies to this source.
     fn held_at(&self, source: IpAddr) -> Option<SourceRestriction> {
         let own = self.held.get(&source).copied();
         let around = self.held_networks.iter();
@@ -377,8 +372,8 @@ impl Tables {
         own.into_iter().chain(around.map(|(_, how)| *how)).max()
     }
 
-    /// Takes a message of a known flow from what all known flows of its source have together. When
-    /// that is used up, those that have sent little have the reserve.
+    /// Charges a known flow's message to its source's aggregate budget, falling back to the reserve for low-volume
+    /// senders.
     fn has_known_room(&mut self, remote: SocketAddr, (kind, rate): (Kind, f64), now: Instant) -> bool {
         let source = self.source(source_key(remote.ip()), now);
         if source.known.take(kind, rate * KNOWN_FACTOR, now) {
@@ -392,6 +387,7 @@ impl Tables {
         let sources = &mut self.sources;
         let mut key = ip;
         if !sources.contains_key(&ip) && sources.len() >= limits::RATE_SOURCES_MAX {
+            // A source that has been idle this long has full buckets, so evicting it gives it no extra budget.
             sources.retain(|_, source| {
                 let last = source.allowance.filled_at.max(source.known.filled_at);
                 let idle = now.saturating_duration_since(last);
@@ -436,7 +432,7 @@ mod tests {
         FloodGuard::new(RateLimits { per_source_rps, trusted: trusted.collect() })
     }
 
-    /// How many of `count` messages sent at once are accepted.
+    /// How many of a burst of `count` messages are admitted.
     fn taken(guard: &FloodGuard, from: SocketAddr, at: Instant, method: &str, count: usize) -> usize {
         let message = message(method);
         (0..count).filter(|_| guard.admit(from, at, &message)).count()

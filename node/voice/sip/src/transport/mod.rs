@@ -1,10 +1,9 @@
-//! The sockets of the service addresses: UDP, TCP and TLS (RFC 3261 §18), and WebSocket (RFC 7118).
+//! Sockets for the service addresses: UDP, TCP and TLS (RFC 3261 §18), and WebSocket (RFC 7118).
 //!
-//! Addresses are bound and unbound at run time. Everything received is parsed and handled at
-//! once, on the task that received it; everything sent is one non-blocking call. The transport
-//! judges sources (rate, connections), never content.
+//! Addresses are bound and unbound at runtime. Inbound messages are parsed and handled inline on the receiving task;
+//! each send is one non-blocking call. The transport polices sources (rate, connections), never content.
 //!
-//! Invariant: no queue here grows without bound, and every dropped message is counted by cause.
+//! Invariant: every queue is bounded, and every dropped message is counted by cause.
 
 mod connections;
 mod framer;
@@ -52,13 +51,12 @@ pub struct Flow {
     pub local: SocketAddr,
     /// The peer as seen on the wire.
     pub remote: SocketAddr,
-    /// The connection, if the protocol has some and there is one. The number means something only to
-    /// the process that has the connection.
+    /// The connection ID, if there is a connection. Only meaningful to the process that owns it.
     pub connection: Option<u64>,
 }
 
 impl Flow {
-    /// A flow over this protocol. If that has connections, one is made when the flow is first used.
+    /// Connection-oriented flows connect on first use.
     #[must_use]
     pub fn new(protocol: Protocol, local: SocketAddr, remote: SocketAddr) -> Self {
         Self { protocol, local, remote, connection: None }
@@ -69,7 +67,7 @@ impl Flow {
         Self::new(Protocol::Udp, local, remote)
     }
 
-    /// A TCP flow whose connection is made when first used.
+    /// A TCP flow that connects on first use.
     #[must_use]
     pub fn tcp(local: SocketAddr, remote: SocketAddr) -> Self {
         Self::new(Protocol::Tcp, local, remote)
@@ -103,17 +101,15 @@ impl BindError {
     }
 }
 
-/// The socket addresses that were bound. They differ from those asked for only when a port was 0.
+/// The bound socket addresses. They differ from the requested ones only for port 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BoundAddresses {
     pub udp: SocketAddr,
-    /// TCP address, when asked for.
+    /// Set if requested.
     pub tcp: Option<SocketAddr>,
-    /// The address for TLS, when asked for and had.
+    /// Set if requested and successfully bound, as are `ws` and `wss`.
     pub tls: Option<SocketAddr>,
-    /// The same for WebSocket.
     pub ws: Option<SocketAddr>,
-    /// The same for WebSocket over TLS.
     pub wss: Option<SocketAddr>,
 }
 
@@ -127,11 +123,11 @@ pub(crate) enum SendStatus {
     Dropped,
 }
 
-/// Reason phrase of the 503 with which we answer a request in the peer's place when no connection
-/// leads there. It tells the owner of the leg, maybe another node, that the peer has said nothing.
+/// Reason phrase of the 503 that we synthesise when there is no connection to the peer. It lets the leg's owner,
+/// possibly another node, distinguish this from a real response.
 pub const UNDELIVERED: &str = "Not Delivered";
 
-/// Why no connection could be made, if this response is such a 503.
+/// The connection error, if this response is a synthetic 503.
 #[must_use]
 pub fn connection_error(response: &Response) -> Option<&str> {
     let is_ours = response.status == 503 && response.reason == UNDELIVERED;
@@ -146,19 +142,20 @@ pub(crate) trait TransportHandler: Send + Sync + 'static {
     /// One datagram, one stream frame or one WebSocket message.
     fn on_message(&self, bytes: &[u8], flow: Flow);
 
-    /// A datagram from a flooded socket. True if it is dealt with: it was of a new call that is refused.
+    /// Offers a datagram from a flooded socket for load shedding. Returns true if it was consumed as part of a rejected
+    /// new call.
     fn shed(&self, bytes: &[u8], flow: Flow, room: FloodBudget) -> bool;
 
-    /// The server to which we may connect over TLS at this address.
+    /// The TLS server we may connect to at this address.
     fn tls_server_at(&self, remote: SocketAddr) -> Option<TlsServer>;
 
-    /// The far ends at this address that have to prove who they are when they connect to us over TLS.
+    /// The peers at this address that must present a TLS client certificate.
     fn tls_clients_at(&self, remote: SocketAddr) -> Vec<TlsClient>;
 
-    /// The server at this address has proved who it is, or why not.
+    /// Reports the result of an outbound TLS handshake.
     fn on_tls_handshake(&self, remote: SocketAddr, outcome: Result<(), String>);
 
-    /// True if browsers may connect from pages of this origin (RFC 6454).
+    /// Whether browsers may connect from this origin (RFC 6454).
     fn allows_origin(&self, origin: &str) -> bool;
 }
 
@@ -175,7 +172,7 @@ pub(crate) struct Transport {
     tcp: tcp::Connections,
     /// Accepts TLS; `None` without a certificate.
     acceptor: Option<TlsAcceptor>,
-    /// Ports at bound addresses that another program has. They are tried again.
+    /// Ports on bound addresses that another process holds. Binding them is retried.
     taken: Mutex<BTreeSet<SocketAddr>>,
     guard: FloodGuard,
     quiet: AtomicBool,
@@ -183,8 +180,7 @@ pub(crate) struct Transport {
 }
 
 impl Transport {
-    /// A transport with room for `connections_max` connections. Without a certificate it serves neither
-    /// TLS nor WebSocket over TLS.
+    /// Creates a transport for up to `connections_max` connections. Without a certificate, TLS and WSS are disabled.
     pub(crate) fn new(
         limits: RateLimits,
         connections_max: usize,
@@ -203,7 +199,7 @@ impl Transport {
         }
     }
 
-    /// True for a source that is never limited.
+    /// Whether the source is exempt from limits.
     pub(crate) fn trusts(&self, source: IpAddr) -> bool {
         self.guard.trusts(source)
     }
@@ -218,8 +214,8 @@ impl Transport {
         if addresses.contains_key(&ip) {
             return Err(BindError::AlreadyBound(ip));
         }
-        // Bind TCP first, to notice when another process holds the address: the system refuses a
-        // second TCP listener, but not a second UDP socket with SO_REUSEADDR.
+        // Bind TCP first to detect another process on the address: the OS refuses a second TCP listener, but not a
+        // second UDP socket with SO_REUSEADDR.
         let tcp_listener = match ports.tcp {
             Some(port) => Some(tcp::listen(SocketAddr::new(ip, port), Protocol::Tcp)?),
             None => None,
@@ -255,8 +251,8 @@ impl Transport {
         Ok(BoundAddresses { udp: udp_address, tcp: tcp_address, tls, ws, wss })
     }
 
-    /// Listens at a further port of an address. If another program has the port, the address is served
-    /// without it, and it is tried again: phones over UDP must not suffer for it.
+    /// Listens on an optional port. If another process holds it, binding is retried in the background, so that UDP
+    /// phones are unaffected.
     fn serve_also(
         self: &Arc<Self>,
         receiver: &Arc<dyn TransportHandler>,
@@ -274,7 +270,7 @@ impl Transport {
             Err(why) => {
                 tracing::debug!(%why, "retrying port bind");
                 self.taken.lock().insert(address);
-                // We may connect from there, though nobody can connect to it.
+                // Outbound connections from this address still work without a listener.
                 self.tcp.add_local(address);
                 let waiting = tcp::accept_when_free(own, receiver, (protocol, address));
                 (None, task::spawn(waiting))
@@ -284,16 +280,16 @@ impl Transport {
         bound
     }
 
-    /// Ports at bound addresses at which nobody can connect, because another program has them.
+    /// Ports on bound addresses that another process holds.
     pub(crate) fn conflicting_ports(&self) -> Vec<SocketAddr> {
         self.taken.lock().iter().copied().collect()
     }
 
-    /// Closes the connections of an address and its socket for UDP; they are closed when this returns. The
-    /// listeners stay open until the result is dropped, and answer nobody. `None` if the address was not bound.
+    /// Closes an address's connections and UDP socket before returning. The listeners stay open, without accepting,
+    /// until the result is dropped. `None` if the address was not bound.
     pub(crate) async fn unbind(&self, ip: IpAddr) -> Option<VacatedListeners> {
         let address = self.addresses.lock().remove(&ip)?;
-        // Before any phone learns that its connection has ended.
+        // Must happen before any phone notices that its connection has closed.
         let mut vacated = VacatedListeners::blackhole(address.listeners);
         self.sockets.write().remove(&address.udp);
         let connections = self.tcp.remove_local(ip);
@@ -303,8 +299,9 @@ impl Transport {
         for task in &tasks {
             task.abort();
         }
+        // Aborting is asynchronous, and a socket closes only when its task is dropped.
         for task in tasks {
-            // An aborted task ends with an error, as intended.
+            // An aborted task returns an error, as expected.
             let _ = task.await;
         }
         self.taken.lock().retain(|address| address.ip() != ip);
@@ -320,8 +317,8 @@ impl Transport {
         addresses.get(&ip).map(|address| address.since.elapsed())
     }
 
-    /// Says that a phone has registered or has a call over this flow. For the time `lasts` it is
-    /// not limited together with others behind its address, and its connection is kept.
+    /// Marks a flow as used by a registration or call. For `ttl` it has its own rate limit, separate from others at its
+    /// address, and its connection is kept open.
     pub(crate) fn retain_flow(&self, flow: &Flow, lasts: Duration) {
         let now = Instant::now();
         self.guard.mark_known(flow.remote, now, now + lasts);
@@ -330,8 +327,7 @@ impl Transport {
         }
     }
 
-    /// True when the flow can be used. Except over UDP, that needs a connection to the peer, as far as
-    /// this node knows.
+    /// Whether the flow is usable, as far as this node knows. All transports except UDP need an open connection.
     pub(crate) fn is_flow_alive(&self, flow: &Flow) -> bool {
         flow.protocol == Protocol::Udp || self.tcp.is_flow_alive(flow)
     }
@@ -341,13 +337,13 @@ impl Transport {
         self.tcp.watch(flow)
     }
 
-    /// True if the peer of this connection has proved with a certificate that it is the far end with this name.
+    /// Whether the peer on this connection presented a valid certificate for the named client.
     pub(crate) fn is_peer_verified(&self, flow: &Flow, name: &str) -> bool {
         self.tcp.is_peer_verified(flow, name)
     }
 
-    /// Closes the connections of peers that have to prove who they are and were never asked, for example because the
-    /// site has changed since: they are asked when they connect again.
+    /// Closes connections from peers that now need a client certificate but were never asked for one, for example after
+    /// a configuration change. They are asked when they reconnect.
     pub(crate) fn close_unverified(&self, has_to_prove: impl Fn(SocketAddr) -> bool) {
         let is_asked = |peer: SocketAddr| self.guard.is_peer(peer.ip()) && has_to_prove(peer);
         let closed = self.tcp.close_unverified(is_asked);
@@ -356,9 +352,9 @@ impl Transport {
         }
     }
 
-    /// Connects to a peer that may listen, over plain TCP. True if there is a connection then.
+    /// Connects to a peer over plain TCP. Returns whether it is connected.
     pub(crate) async fn connect(self: &Arc<Self>, receiver: &Arc<dyn TransportHandler>, flow: &Flow) -> bool {
-        // A quiet node sends nothing, since another one may have the address.
+        // A fenced endpoint sends nothing, since another node may have the address.
         let may_connect = flow.protocol == Protocol::Tcp && !self.is_quiet();
         may_connect && tcp::ensure_connected(self, receiver, flow).await
     }
@@ -371,7 +367,7 @@ impl Transport {
         self.guard.set_bans(held);
     }
 
-    /// Closes connections that were not needed for a long time.
+    /// Closes connections that have been unused for too long.
     pub(crate) fn sweep(&self) {
         let closed = self.tcp.sweep(Instant::now(), |ip| self.guard.is_peer(ip));
         if closed > 0 {
@@ -387,7 +383,7 @@ impl Transport {
         self.quiet.load(Ordering::Acquire)
     }
 
-    /// Sends bytes that may go out: the quiet rule, or another node, has checked them.
+    /// Sends unconditionally: fencing has already been checked, here or on the forwarding node.
     pub(crate) fn send(
         self: &Arc<Self>,
         receiver: &Arc<dyn TransportHandler>,
@@ -418,5 +414,5 @@ impl Transport {
     }
 }
 
-/// Size of socket buffers that we ask for; the system may grant less.
+/// Requested socket buffer size; the OS may grant less.
 const SOCKET_BUFFER_BYTES: usize = 64 * limits::MESSAGE_BYTES_MAX;

@@ -1,4 +1,4 @@
-//! The transport protocols of SIP: their names, what they promise, and the ports we serve them at.
+//! SIP transport protocols, their properties, and the ports we listen on.
 
 use crate::message::{Scheme, Uri};
 use serde::{Deserialize, Serialize};
@@ -8,13 +8,10 @@ named_enum! {
     /// A transport protocol. Named as in a Via header.
     #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
     pub enum Protocol {
-        /// Datagrams.
         Udp = "UDP",
-        /// Streams.
         Tcp = "TCP",
-        /// Encrypted streams.
         Tls = "TLS",
-        /// WebSocket, as browsers have it (RFC 7118).
+        /// WebSocket (RFC 7118).
         Ws = "WS",
         /// WebSocket over TLS.
         Wss = "WSS",
@@ -22,8 +19,7 @@ named_enum! {
 }
 
 impl Protocol {
-    /// The `transport` parameter of a URI that is reached over it; `None` for UDP, which needs none. Both
-    /// kinds of WebSocket have the same (RFC 7118 §5.2.3).
+    /// The URI `transport` parameter; `None` for UDP, the default. WS and WSS use the same value (RFC 7118 §5.2.3).
     #[must_use]
     pub fn parameter(self) -> Option<&'static str> {
         match self {
@@ -34,8 +30,8 @@ impl Protocol {
         }
     }
 
-    /// The protocol that a URI asks for; `None` if it leaves the choice to us. `sips` means TLS, whatever
-    /// else the URI says (RFC 3261 §26.2.2).
+    /// The protocol that a URI requires; `None` if unspecified. `sips` implies TLS regardless of other parameters (RFC
+    /// 3261 §26.2.2).
     #[must_use]
     pub fn from_uri(uri: &Uri) -> Option<Self> {
         let is_secure = uri.scheme == Scheme::Sips;
@@ -48,7 +44,7 @@ impl Protocol {
         }
     }
 
-    /// True when the transport itself retransmits, and has connections.
+    /// Whether the transport is connection-oriented and retransmits on its own.
     #[must_use]
     pub fn is_reliable(self) -> bool {
         self != Self::Udp
@@ -59,14 +55,14 @@ impl Protocol {
         matches!(self, Self::Tls | Self::Wss)
     }
 
-    /// True for a protocol of browsers, to which nobody can connect.
+    /// WebSocket peers are browsers, which cannot accept connections.
     #[must_use]
     pub fn is_websocket(self) -> bool {
         matches!(self, Self::Ws | Self::Wss)
     }
 }
 
-/// The ports at which an address is served; 0 takes any. `None`: not served.
+/// The ports to listen on; 0 picks an ephemeral port, `None` disables the transport.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Ports {
     pub udp: u16,

@@ -1,24 +1,23 @@
-//! A router in front of our addresses: far ends beyond it know us by its address, and by the ports
-//! that it forwards to us.
+//! NAT support: external peers reach us at the NAT's public address and its forwarded ports.
 
 use super::Network;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 
-/// The address of the router as the world sees it.
+/// The NAT's public address and port mappings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PublicAddress {
     pub address: IpAddr,
-    /// Networks whose hosts reach our own addresses.
+    /// Networks that reach our addresses directly.
     pub inside: Vec<Network>,
-    /// The SIP port there that leads to each of our addresses, for UDP and TCP.
+    /// The public SIP port forwarded to each of our addresses, for UDP and TCP.
     pub ports: BTreeMap<IpAddr, u16>,
-    /// The ports there that lead to other ports of ours, such as those for TLS.
+    /// Public ports forwarded to our other ports, such as TLS.
     pub others: BTreeMap<SocketAddr, u16>,
 }
 
 impl PublicAddress {
-    /// An address of ours as the far end at `host` reaches it.
+    /// The address to advertise to the peer at `host` for a local address.
     #[must_use]
     pub fn advertised_address(&self, host: IpAddr, ours: SocketAddr) -> SocketAddr {
         let host = host.to_canonical();
@@ -53,7 +52,7 @@ mod tests {
             ("::ffff:198.51.100.7", 11, "203.0.113.5:5061"),
             ("192.168.7.20", 11, "192.168.1.11:5060"),
             ("::ffff:192.168.7.20", 11, "192.168.1.11:5060"),
-            // No service address: nothing is forwarded to it.
+            // Not a service address, so no port is forwarded.
             ("198.51.100.7", 12, "192.168.1.12:5060"),
         ] {
             let ours = SocketAddr::from(([192, 168, 1, ours], 5_060));

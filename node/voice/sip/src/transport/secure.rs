@@ -1,8 +1,8 @@
-//! TLS: the certificate that we show, how we know the servers to which we connect, and the far ends that have to
-//! prove themselves when they connect to us (RFC 5922).
+//! TLS: our server certificate, verification of the servers we connect to, and client certificate authentication (RFC
+//! 5922).
 //!
-//! We connect to trunks and fixed devices only. A phone is reached over the connection that it has opened:
-//! hardly any phone has a certificate that proves where it is.
+//! We only connect to trunks and fixed devices. A phone is reached over the connection that it opened, since few phones
+//! have a certificate for their address.
 
 use super::connections::PeerVerification;
 use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
@@ -18,18 +18,18 @@ use tokio::net::TcpStream;
 use tokio_rustls::client::TlsStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector, server};
 
-/// Names our certificate at each handshake, so that it can be renewed at any time.
+/// Resolves our certificate on each handshake, so that it can be renewed at any time.
 pub type LocalCertResolver = Arc<dyn ResolvesServerCert>;
 
-/// Accepts TLS with this certificate. Peers are not asked for one: phones prove their password, and most trunks
-/// are known by their addresses or our registration.
+/// A TLS acceptor that requests no client certificate: phones use digest authentication, and most trunks are identified
+/// by address or by our registration.
 pub(super) fn acceptor(certificate: LocalCertResolver) -> Option<TlsAcceptor> {
     acceptor_with(certificate, None)
 }
 
 fn acceptor_with(certificate: LocalCertResolver, asked: Option<Arc<dyn ClientCertVerifier>>) -> Option<TlsAcceptor> {
     let config = ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
-    // This provider has all usual versions, so that there is no error.
+    // Cannot fail: the provider supports all default protocol versions.
     let config = config.ok()?;
     let config = match asked {
         Some(asked) => config.with_client_cert_verifier(asked),
@@ -43,8 +43,8 @@ fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
-/// Accepts TLS from somebody who connects to us. If far ends are `expected` at that address, the peer is asked for its
-/// certificate. It may leave that out, because phones may have the same address.
+/// Accepts an inbound TLS connection. If clients are `expected` at that address, a client certificate is requested. It
+/// is optional, because phones may share the address.
 pub(super) async fn accept(
     usual: &TlsAcceptor,
     expected: &[TlsClient],
@@ -58,7 +58,7 @@ pub(super) async fn accept(
     asking.as_ref().unwrap_or(usual).accept(stream).await
 }
 
-/// The authorities whose certificates a peer is asked for. Empty if any certificate will do.
+/// The CA names to send in the certificate request. Empty if any CA will do.
 fn authorities_of(expected: &[TlsClient]) -> Vec<DistinguishedName> {
     if expected.iter().any(|one| one.authorities.is_empty()) {
         return Vec::new();
@@ -68,7 +68,7 @@ fn authorities_of(expected: &[TlsClient]) -> Vec<DistinguishedName> {
     names.map(DistinguishedName::from).collect()
 }
 
-/// Which of the far ends that are `expected` at its address a peer has proved to be.
+/// Determines which of the `expected` clients a certificate chain authenticates.
 pub(super) fn verify_peer(expected: &[TlsClient], shown: Option<&[CertificateDer<'_>]>) -> PeerVerification {
     if expected.is_empty() {
         return PeerVerification::Unasked;
@@ -78,7 +78,7 @@ pub(super) fn verify_peer(expected: &[TlsClient], shown: Option<&[CertificateDer
     PeerVerification::Asked(proved.map(|one| one.name.clone()).collect())
 }
 
-/// A server to which we may connect over TLS, and how it proves who it is.
+/// A TLS server we may connect to, and how to verify it.
 #[derive(Debug, Clone)]
 pub struct TlsServer {
     name: ServerName<'static>,
@@ -86,9 +86,8 @@ pub struct TlsServer {
 }
 
 impl TlsServer {
-    /// The server for `host`, a name or address as a URI has it. Its certificate is for that host and comes
-    /// from one of the `authorities`, or it is one of those in `known`. `ours` is shown to a server that
-    /// asks for a certificate.
+    /// `host` is a name or address in URI form. The server's certificate must either match it and chain to one of the
+    /// `authorities`, or be `pinned`. `client_cert` is presented if the server requests one.
     pub fn new(
         host: &str,
         authorities: RootCertStore,
@@ -109,14 +108,14 @@ impl TlsServer {
     }
 }
 
-/// A host as a certificate names it.
+/// Converts a URI host to a TLS server name.
 fn name_of(host: &str) -> Result<ServerName<'static>, String> {
     let host = host.trim_matches(['[', ']']).trim_end_matches('.');
     let name = ServerName::try_from(host.to_owned());
     name.map_err(|_| format!("{host} is not a valid TLS server name"))
 }
 
-/// A far end that connects to us, and has to prove who it is: by the certificate that it also shows as a server.
+/// A peer that must authenticate when it connects to us, with the same certificate that it uses as a server.
 #[derive(Debug, Clone)]
 pub struct TlsClient {
     name: String,
@@ -126,9 +125,8 @@ pub struct TlsClient {
 }
 
 impl TlsClient {
-    /// The far end that has these hosts, names or addresses as URIs have them. Its certificate is for one of them
-    /// and comes from one of the `authorities`, or it is one of those in `known`. `Endpoint::is_peer_verified` knows it by
-    /// `name`.
+    /// `hosts` are names or addresses in URI form. The peer's certificate must either match one of them and chain to
+    /// one of the `authorities`, or be `pinned`. `name` identifies it in `Endpoint::is_peer_verified`.
     pub fn new(
         name: String,
         hosts: &[String],
@@ -144,15 +142,15 @@ impl TlsClient {
         })
     }
 
-    /// It is told that a certificate of these authorities is wanted: their names as certificates have them (DER).
-    /// Programs whose authority hardly anybody knows show their certificate only then.
+    /// Sets the DER-encoded CA names for the certificate request. Some clients with a private CA only present their
+    /// certificate when it is listed.
     #[must_use]
     pub fn with_ca_hints(mut self, authorities: Vec<Vec<u8>>) -> Self {
         self.authorities = authorities;
         self
     }
 
-    /// True for the certificate of this far end, which comes first, with those between it and its authority.
+    /// Whether this chain, leaf first, authenticates the peer.
     fn is_proved_by(&self, shown: &[CertificateDer<'_>]) -> bool {
         let Some((own, between)) = shown.split_first() else {
             return false;
@@ -163,8 +161,8 @@ impl TlsClient {
     }
 }
 
-/// Asks those who connect for a certificate. Any is taken, and what it proves is judged afterwards: phones behind
-/// the address of a far end may show those of their makers.
+/// Requests a client certificate and accepts any; it is verified after the handshake. Phones that share a peer's
+/// address may present manufacturer certificates.
 #[derive(Debug)]
 struct OptionalClientCert {
     authorities: Vec<DistinguishedName>,
@@ -191,7 +189,7 @@ impl ClientCertVerifier for OptionalClientCert {
     strowger_types::tls_signature_checks!();
 }
 
-/// Accepts certificates that are known one by one, and otherwise judges as usual.
+/// Accepts pinned certificates, and otherwise falls back to WebPKI verification.
 #[derive(Debug)]
 struct Known {
     usual: Arc<WebPkiServerVerifier>,
@@ -241,8 +239,8 @@ pub(super) async fn connect_tls(server: TlsServer, stream: TcpStream) -> Result<
     })
 }
 
-/// Why a certificate is not accepted. The text is the same each time: it stands in an alarm, and a time in it
-/// would change that with each attempt.
+/// Describes a certificate error. The text is used in an alarm, so it omits timestamps, which would change it on every
+/// attempt.
 fn words(why: &CertificateError) -> String {
     let text = match why {
         CertificateError::Expired | CertificateError::ExpiredContext { .. } => "the certificate has expired",

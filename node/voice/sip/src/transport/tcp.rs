@@ -1,9 +1,8 @@
-//! Listeners for everything that is carried by TCP, and connections made by peers or by us.
+//! TCP listeners and connections, inbound and outbound, for TCP, TLS and WebSocket.
 //!
-//! Each connection has one task that reads and parses messages and passes them on, and that
-//! writes from a bounded queue. If a peer reads too slowly, messages are dropped; memory does not
-//! grow. A connection takes its place before TLS or WebSocket is agreed on, and loses it if that takes
-//! too long.
+//! Each connection has one task that reads and dispatches messages, and writes from a bounded queue. If a peer reads
+//! too slowly, messages are dropped rather than buffered. A connection occupies a table slot before its TLS or
+//! WebSocket handshake, and loses it if the handshake times out.
 
 use super::connections::{ConnectionInitiator, ConnectionTable, PeerVerification};
 use super::framer::{Frame, Framer};
@@ -25,7 +24,7 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 
-/// How often a port is tried again that another program has.
+/// Retry interval for a port that another process holds.
 const LISTEN_AGAIN: Duration = Duration::from_millis(250);
 
 pub(super) struct Connections {
@@ -45,7 +44,7 @@ impl Connections {
         self.table.lock().locals.insert(address);
     }
 
-    /// Forgets an address; returns the tasks of its connections.
+    /// Removes a local address and returns its connections' tasks.
     pub(super) fn remove_local(&self, ip: IpAddr) -> Vec<JoinHandle<()>> {
         let mut table = self.table.lock();
         table.locals.retain(|address| address.ip() != ip);
@@ -54,8 +53,7 @@ impl Connections {
         ids.into_iter().filter_map(|id| table.remove(id).and_then(|connection| connection.task)).collect()
     }
 
-    /// Marks the connection of a flow as needed for the time `lasts`, because a phone has
-    /// registered or has a call over it.
+    /// Marks a flow's connection as in use by a registration or call for `ttl`.
     pub(super) fn keep_open(&self, flow: &Flow, now: Instant, lasts: Duration) {
         let mut table = self.table.lock();
         if let Some(id) = connection_of(&table, flow) {
@@ -84,7 +82,7 @@ impl Connections {
         }
     }
 
-    /// True if the peer of this very connection has proved that it is the far end with this name.
+    /// Whether the peer on this exact connection authenticated as the named client.
     pub(super) fn is_peer_verified(&self, flow: &Flow, name: &str) -> bool {
         let table = self.table.lock();
         let connection = flow.connection.and_then(|id| table.by_id.get(&id));
@@ -94,8 +92,8 @@ impl Connections {
         })
     }
 
-    /// Closes the connections of peers that were never asked to prove who they are and have to do so now: they are
-    /// asked when they connect again. What is queued still leaves. Returns how many were closed.
+    /// Closes connections from peers that now need a client certificate but were never asked for one; they are asked
+    /// when they reconnect. Queued messages are still sent. Returns how many were closed.
     pub(super) fn close_unverified(&self, has_to_prove: impl Fn(SocketAddr) -> bool) -> usize {
         let unasked = self.table.lock().without_cert_request();
         let asked = unasked.into_iter().filter(|(_, peer)| has_to_prove(*peer));
@@ -105,7 +103,7 @@ impl Connections {
         closed.count()
     }
 
-    /// Closes connections that were not needed for a long time; returns their number.
+    /// Closes connections that have been unused for too long, and returns how many.
     pub(super) fn sweep(&self, now: Instant, is_peer: impl Fn(IpAddr) -> bool) -> usize {
         self.table.lock().sweep(now, is_peer)
     }
@@ -125,7 +123,7 @@ pub(super) fn listen(address: SocketAddr, protocol: Protocol) -> Result<(SocketA
     open().map_err(system)
 }
 
-/// Accepts connections as soon as another program has left the port.
+/// Starts accepting once the other process releases the port.
 pub(super) async fn accept_when_free(
     transport: Arc<Transport>,
     receiver: Arc<dyn TransportHandler>,
@@ -164,7 +162,7 @@ async fn accept_loop(
             continue;
         };
         let now = Instant::now();
-        // Agreeing on TLS costs us as much as many messages.
+        // A TLS handshake costs as much as many messages.
         if protocol.is_secure() && !transport.guard.admit_handshake(remote, now) {
             transport.stats.count_dropped(DropReason::RateLimited);
             continue;
@@ -195,7 +193,7 @@ async fn accept_loop(
     }
 }
 
-/// Serves a connection that a peer has made, once both have agreed on how they talk.
+/// Serves an inbound connection, after any TLS or WebSocket handshake.
 async fn attend(
     transport: Arc<Transport>,
     receiver: Arc<dyn TransportHandler>,
@@ -203,9 +201,9 @@ async fn attend(
     stream: TcpStream,
     queue: mpsc::Receiver<Bytes>,
 ) {
-    // Small messages must not wait for each other. If this fails, it only costs latency.
+    // Disable Nagle's algorithm. A failure only costs latency.
     let _ = stream.set_nodelay(true);
-    // Most connections are plain ones: they do not take the memory that the others need.
+    // Box the TLS and WebSocket futures, so that the more common plain connections stay small.
     match flow.protocol {
         Protocol::Udp | Protocol::Tcp => {
             serve(transport, receiver, flow, stream.into_split(), queue).await;
@@ -219,7 +217,7 @@ async fn attend(
     }
 }
 
-/// The same for a connection that begins with TLS.
+/// Serves an inbound TLS or WSS connection.
 async fn attend_secure(
     transport: Arc<Transport>,
     receiver: Arc<dyn TransportHandler>,
@@ -230,7 +228,7 @@ async fn attend_secure(
     let Some(acceptor) = transport.acceptor.clone() else {
         return remove_connection(&transport, &flow);
     };
-    // Browsers would ask their users for a certificate.
+    // A certificate request would make browsers prompt the user.
     let expected = if flow.protocol.is_websocket() { Vec::new() } else { receiver.tls_clients_at(flow.remote) };
     let accepting = secure::accept(&acceptor, &expected, stream);
     let accepting = transport.tcp.handshakes.run(accepting);
@@ -247,7 +245,7 @@ async fn attend_secure(
     serve(transport, receiver, flow, tokio::io::split(stream), queue).await;
 }
 
-/// The connection of a flow; if that is closed, another one to the same peer.
+/// The flow's connection, or another one to the same peer if that has closed.
 fn connection_of(table: &ConnectionTable, flow: &Flow) -> Option<u64> {
     let own = flow.connection.filter(|id| table.by_id.contains_key(id));
     own.or_else(|| table.by_peer.get(&(flow.local, flow.remote)).copied())
@@ -289,8 +287,7 @@ pub(super) fn send(
     SendStatus::Yes
 }
 
-/// Enters a connection of ours into the table: its number, its flow, and what is to be written to it.
-/// `None` when there is no room.
+/// Adds an outbound connection to the table, and returns its ID, flow and write queue. `None` if the table is full.
 fn enter(
     transport: &Transport,
     table: &mut ConnectionTable,
@@ -308,8 +305,8 @@ fn enter(
     Some((id, flow, queue))
 }
 
-/// Connects over plain TCP to a peer that may listen, unless there is a connection to it. True if there is
-/// one then. A peer that does not listen takes no place in the table.
+/// Connects to a peer over plain TCP unless already connected, and returns whether it is. A failed attempt takes no
+/// table slot.
 pub(super) async fn ensure_connected(
     transport: &Arc<Transport>,
     receiver: &Arc<dyn TransportHandler>,
@@ -328,7 +325,7 @@ pub(super) async fn ensure_connected(
         return false;
     };
     let mut table = transport.tcp.table.lock();
-    // The peer may have connected meanwhile, or the address may have left.
+    // The peer may have connected in the meantime, or the address may have been unbound.
     let meanwhile = is_connected(&table);
     if meanwhile != Some(false) {
         return meanwhile.is_some();
@@ -372,7 +369,7 @@ async fn connect(
         Protocol::Ws | Protocol::Wss => "a browser accepts no connections".to_owned(),
     };
     transport.stats.count_dropped(DropReason::ConnectionFailed);
-    // First forget the connection, so that nothing more is queued.
+    // Remove the connection first, so that nothing more is queued.
     remove_connection(&transport, &flow);
     undelivered(&transport, &receiver, flow, queue, &why);
 }
@@ -382,16 +379,16 @@ async fn dial(flow: &Flow) -> std::io::Result<TcpStream> {
     // The peer must see the service address; the port does not matter.
     socket.bind(SocketAddr::new(flow.local.ip(), 0))?;
     let stream = socket.connect(flow.remote).await?;
-    // Small messages must not wait for each other. If this fails, it only costs latency.
+    // Disable Nagle's algorithm. A failure only costs latency.
     let _ = stream.set_nodelay(true);
-    // If this fails, it only costs time after the far end has lost its power.
+    // A failure only delays detection of a dead peer.
     let _ = SockRef::from(&stream).set_tcp_user_timeout(Some(limits::UNTAKEN_MAX));
     let keepalive = TcpKeepalive::new().with_time(limits::TCP_KEEPALIVE).with_interval(limits::UNTAKEN_MAX);
     let _ = SockRef::from(&stream).set_tcp_keepalive(&keepalive);
     Ok(stream)
 }
 
-/// Connects over TLS to a server that we know, or says why that failed.
+/// Connects over TLS to a known server.
 async fn greet(
     receiver: &Arc<dyn TransportHandler>,
     flow: &Flow,
@@ -406,11 +403,10 @@ async fn greet(
     outcome.map_err(|why| format!("TLS handshake failed: {why}"))
 }
 
-/// Handles messages for a peer whose old port refuses connections. A request is sent to the
-/// port in its own Route or Request-URI instead, but never to another host, because the peer
-/// could name any host there. If that fails too, we answer with 503 in the peer's place (RFC 3261
-/// §8.1.3.1), so that the sender need not wait 64·T1. The sender may be on another node; this
-/// answer reaches it in the same way as one from the peer.
+/// Handles the messages queued for a failed connection. A request is retried on the port in its Route or Request-URI,
+/// but never on another host, since the peer controls those values. If that fails too, we synthesise a 503 (RFC 3261
+/// §8.1.3.1), so that the sender need not wait 64·T1. The sender may be on another node; the 503 is routed like a
+/// response from the peer.
 fn undelivered(
     transport: &Arc<Transport>,
     receiver: &Arc<dyn TransportHandler>,
@@ -421,7 +417,7 @@ fn undelivered(
     queue.close();
     while let Ok(bytes) = queue.try_recv() {
         if transport.is_quiet() {
-            // A quiet node sends nothing: another node may own the call by now.
+            // A fenced endpoint sends nothing: another node may own the call by now.
             transport.stats.count_dropped(DropReason::Quiet);
             continue;
         }
@@ -462,7 +458,7 @@ async fn serve<R, W>(
     let reading = async {
         let broken = read(&transport, &receiver, flow, reader).await;
         if broken {
-            // Leave time for answers to the messages that came before the break.
+            // Allow time to answer the messages received before the framing error.
             tokio::time::sleep(limits::BROKEN_LINGER).await;
         }
     };
@@ -479,8 +475,7 @@ pub(super) async fn run(
     let mut writing = std::pin::pin!(writing);
     tokio::select! {
         () = reading => {
-            // Forget the connection, so that nothing more is queued; messages already queued
-            // still leave.
+            // Remove the connection so that nothing more is queued, then flush the queue.
             remove_connection(transport, flow);
             let _ = tokio::time::timeout(limits::FLUSH_TIME_MAX, writing).await;
         }
@@ -490,16 +485,16 @@ pub(super) async fn run(
 
 async fn write(mut writer: impl AsyncWrite + Unpin, mut queue: mpsc::Receiver<Bytes>) {
     while let Some(bytes) = queue.recv().await {
-        // TLS keeps what is not flushed.
+        // TLS buffers data until flushed.
         if writer.write_all(&bytes).await.is_err() || writer.flush().await.is_err() {
             return;
         }
     }
-    // With TLS the peer learns so that nothing was cut off. If it has left, nobody needs to know.
+    // On TLS this sends close_notify. An error just means that the peer is gone.
     let _ = writer.shutdown().await;
 }
 
-/// Takes in a message that the sender may still send.
+/// Dispatches a message if the sender is within its rate limit.
 pub(super) fn admit_message(
     transport: &Transport,
     receiver: &Arc<dyn TransportHandler>,
@@ -514,7 +509,7 @@ pub(super) fn admit_message(
     }
 }
 
-/// Reads until the peer closes; true when the stream cannot be framed any more.
+/// Reads until the peer closes. Returns true on a framing error.
 async fn read(
     transport: &Arc<Transport>,
     receiver: &Arc<dyn TransportHandler>,

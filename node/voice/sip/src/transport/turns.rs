@@ -1,8 +1,8 @@
-//! Handshakes of TLS take turns, so that a flood of them leaves time for calls.
+//! Limits concurrent TLS handshake work, so that a handshake flood cannot starve calls.
 //!
-//! A handshake costs as much as many messages, and many sources together can ask for any number. Without turns,
-//! thousands of them would be ready to run before each step of a call. With turns a few are, and the others wait
-//! for their turn or their timeout. A handshake that waits for its peer has no turn.
+//! A handshake costs as much as many messages, and distributed sources can start any number of them. Unlimited,
+//! thousands could be runnable ahead of each step of a call. With the limiter only a few are, and the rest wait for a
+//! permit or time out. A handshake holds no permit while it waits for its peer.
 
 use std::future::poll_fn;
 use std::pin::pin;
@@ -10,16 +10,16 @@ use std::task::Poll;
 
 use tokio::sync::Semaphore;
 
-/// Turns for work that is costly and that strangers can cause.
+/// Limits expensive work that unauthenticated peers can trigger.
 pub(super) struct HandshakeLimiter(Semaphore);
 
 impl HandshakeLimiter {
-    /// So many pieces of work get a step before all other tasks have had one.
+    /// At most `permits` handshakes are polled per scheduler round.
     pub(super) fn new(at_once: usize) -> Self {
         Self(Semaphore::new(at_once))
     }
 
-    /// Does the work, each step in its turn.
+    /// Runs `work`, acquiring a permit for each poll.
     pub(super) async fn run<T>(&self, work: impl Future<Output = T>) -> T {
         let mut work = pin!(work);
         loop {
@@ -30,7 +30,7 @@ impl HandshakeLimiter {
             if let Poll::Ready(done) = step {
                 return done;
             }
-            // The work wakes this task when it can go on.
+            // Suspend until `work` wakes this task.
             let mut next = Poll::Pending;
             poll_fn(|_| std::mem::replace(&mut next, Poll::Ready(()))).await;
         }

@@ -1,10 +1,9 @@
-//! UDP sockets: opening, and the receiving task.
+//! UDP socket setup and the receive task.
 //!
-//! Datagrams are read into one buffer, in batches of limited size, and handled at once. There is
-//! no task or queue for a single message.
+//! Datagrams are read into one buffer in bounded batches and handled inline, with no per-message task or queue.
 //!
-//! If more comes than these batches take, the system would drop datagrams blindly, also those of calls
-//! under way. So in such a flood each batch empties the socket, and only its first INVITEs may begin a call.
+//! If traffic exceeds what these batches can absorb, the kernel would drop datagrams indiscriminately, including those
+//! of established calls. So during a flood each batch drains the socket, and only its first INVITEs may start a call.
 
 use super::{BindError, Flow, SOCKET_BUFFER_BYTES, Transport, TransportHandler};
 use crate::limits;
@@ -19,8 +18,7 @@ use std::time::Instant;
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 
-/// A socket of which the kernel reports only datagrams that arrive. If it also reported room for sending, each
-/// datagram that has left would wake the thread.
+/// A socket registered for read readiness only. With write readiness, every sent datagram would wake the thread.
 pub(super) type Udp = AsyncFd<UdpSocket>;
 
 #[expect(deprecated, reason = "sound, since the socket owns its descriptor")]
@@ -28,11 +26,11 @@ pub(super) fn open(address: SocketAddr) -> Result<(SocketAddr, Arc<Udp>), BindEr
     let system = |source| BindError::System { protocol: "UDP", address, source };
     let open = || {
         let socket = Socket::new(Domain::for_address(address), Type::DGRAM, None)?;
-        // A survivor takes over an address while a stopped process may still hold it.
+        // On failover, a stopped process may still hold the address.
         socket.set_reuse_address(true)?;
         socket.set_nonblocking(true)?;
-        // A burst of new calls must not push out messages of those under way. Without the right to go beyond
-        // what the system grants to everybody, the buffer is smaller, and more is lost under overload.
+        // A burst of new calls must not crowd out messages of established ones. Without the privilege to exceed the
+        // system limit, the buffer is smaller and more is lost under overload.
         if setsockopt(&socket, RcvBufForce, &SOCKET_BUFFER_BYTES).is_err() {
             socket.set_recv_buffer_size(SOCKET_BUFFER_BYTES)?;
         }
@@ -82,7 +80,7 @@ pub(super) async fn run(
             transport.stats.count_received();
             let flow = Flow::udp(local, remote);
             if is_flooded {
-                // Strangers have places of their own, so that they take none from trunks and phones.
+                // Unknown sources have a separate budget, so that they cannot use up that of trunks and phones.
                 let invites = if transport.guard.is_known(remote, now) { &mut of_known } else { &mut of_strangers };
                 if receiver.shed(bytes, flow, FloodBudget::after(*invites)) {
                     continue;
@@ -98,12 +96,10 @@ pub(super) async fn run(
     }
 }
 
-/// Whether the present batch of a flooded socket may bring a further new call.
+/// Whether a flooded socket's current batch may admit another new call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FloodBudget {
-    /// It may.
     Left,
-    /// It has brought enough.
     UsedUp,
 }
 
@@ -113,12 +109,12 @@ impl FloodBudget {
     }
 }
 
-/// Tells whether datagrams come faster than batches of the usual size take them.
+/// Detects when datagrams arrive faster than normal batches can drain them.
 #[derive(Default)]
 struct Backlog {
     /// Datagrams read since the socket was last empty.
     unbroken: usize,
-    /// When the last batch began that showed a flood.
+    /// Start time of the last batch that indicated a flood.
     flooded_at: Option<Instant>,
 }
 
@@ -128,7 +124,7 @@ impl Backlog {
         self.flooded_at.is_some_and(is_recent)
     }
 
-    /// Takes in a batch that began at `began` and has read so many of the `most` that it might.
+    /// Records a batch that read `read` of at most `max` datagrams.
     fn note(&mut self, read: usize, most: usize, began: Instant) {
         self.unbroken = if read < most { 0 } else { self.unbroken + read };
         if self.unbroken >= limits::FLOOD_BEGINS_AFTER || read > limits::RECEIVE_BATCH_MAX {
@@ -155,7 +151,7 @@ mod tests {
         backlog.note(USUAL, USUAL, now);
         assert!(backlog.is_flooded(now));
 
-        // It lasts as long as the usual batches would not do.
+        // The flood lasts while normal batches would not suffice.
         let later = now + limits::FLOOD_LASTS / 2;
         backlog.note(USUAL + 1, limits::FLOOD_BATCH_MAX, later);
         backlog.note(USUAL, limits::FLOOD_BATCH_MAX, now + limits::FLOOD_LASTS);

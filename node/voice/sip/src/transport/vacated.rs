@@ -1,10 +1,9 @@
-//! The listeners of a service address that this node gives up.
+//! The listeners of a service address that this node is releasing.
 //!
-//! Phones over TCP, TLS and WebSocket learn at once that their connection has ended. They connect again within
-//! milliseconds, when the next holder of the address may not listen yet. Some phones that are refused then wait
-//! for a minute, and nobody can call them meanwhile. So the listeners stay open for a moment, but the system
-//! drops everything that arrives there. The phone gets no answer, and its system tries again after a second
-//! (RFC 6298 §2).
+//! Phones on TCP, TLS and WebSocket notice immediately that their connection has closed, and reconnect within
+//! milliseconds, possibly before the address's next holder is listening. Some phones back off for a minute when
+//! refused, and are unreachable meanwhile. So the listeners stay open briefly while the kernel drops everything sent to
+//! them. The phone's SYN goes unanswered and is retransmitted after a second (RFC 6298 §2).
 
 use nix::sys::socket::setsockopt;
 use nix::{libc, setsockopt_impl, sockopt_impl};
@@ -15,28 +14,28 @@ use tokio::net::TcpListener;
 sockopt_impl!(MinTtl, SetOnly, libc::IPPROTO_IP, libc::IP_MINTTL, libc::c_int);
 sockopt_impl!(MinHopLimit, SetOnly, libc::IPPROTO_IPV6, libc::IPV6_MINHOPCOUNT, libc::c_int);
 
-/// A service address that is not served here any more. Until this value is dropped, attempts to connect there
-/// get no answer, and no other process of this machine can serve the address.
+/// A released service address. Until this is dropped, connection attempts go unanswered, and no other process on this
+/// machine can bind the address.
 #[derive(Debug)]
 pub struct VacatedListeners {
     listeners: Vec<Arc<TcpListener>>,
-    /// The connections that ended with it.
+    /// Number of connections that were closed.
     pub(super) connections: usize,
 }
 
 impl VacatedListeners {
-    /// Lets the system drop everything that arrives at these listeners from now on.
+    /// Makes the kernel drop everything sent to these listeners.
     pub(super) fn blackhole(mut listeners: Vec<Arc<TcpListener>>) -> Self {
-        // They are closed from the first to the last. The next holder tries plain TCP first: when that port is
-        // free, the others must be free too, or phones over TLS are refused there.
+        // Listeners are dropped in order, so put plain TCP last. The next holder binds it first, and the other ports
+        // must be free by then, or TLS phones are refused.
         listeners.reverse();
         let vacated = Self { listeners, connections: 0 };
         for listener in &vacated.listeners {
-            // The filter keeps nothing of any segment (BPF_RET with 0).
+            // A filter that drops every segment (BPF_RET with 0).
             let nothing = SockFilter::new(0x06, 0, 0, 0);
             if SockRef::from(&**listener).attach_filter(&[nothing]).is_err() {
-                // Recent kernels require CAP_NET_ADMIN for that. A minimum TTL needs no privilege, and lets only
-                // neighbours that send the maximum through. They are accepted, and reset a moment later.
+                // Recent kernels require CAP_NET_ADMIN for socket filters. A minimum TTL needs no privilege, and only
+                // lets through on-link hosts that send the maximum TTL. Those are accepted, and reset shortly after.
                 let _ = setsockopt(listener, MinTtl, &255);
                 let _ = setsockopt(listener, MinHopLimit, &255);
             }
@@ -44,7 +43,7 @@ impl VacatedListeners {
         vacated
     }
 
-    /// True if phones or others were connected there. They probably connect again at once.
+    /// Whether any peers were connected; they will probably reconnect immediately.
     #[must_use]
     pub fn had_connections(&self) -> bool {
         self.connections > 0

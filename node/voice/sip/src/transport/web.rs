@@ -1,7 +1,7 @@
-//! SIP over WebSocket (RFC 7118): each message is one of WebSocket, so that nothing has to be framed.
+//! SIP over WebSocket (RFC 7118): one SIP message per WebSocket message, so no framing is needed.
 //!
-//! Browsers say from which page they connect; pages that nobody has admitted get no connection. Programs
-//! that are no browsers say nothing, and prove their password like any phone.
+//! Browsers send an Origin header, and origins that are not allowed are refused. Non-browser clients send none, and
+//! authenticate like any phone.
 #![allow(clippy::result_large_err, reason = "the crate for WebSocket wants the whole answer of a refusal")]
 
 use super::tcp::{admit_message, remove_connection, run, send};
@@ -23,11 +23,10 @@ use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::tungstenite::{Error, Message, Utf8Bytes};
 use tokio_tungstenite::{WebSocketStream, accept_hdr_async_with_config};
 
-/// The subprotocol that means SIP (RFC 7118 §4.1).
+/// The SIP subprotocol (RFC 7118 §4.1).
 const SUBPROTOCOL: &str = "sip";
-/// The header that names subprotocols.
 const PROTOCOLS: &str = "Sec-WebSocket-Protocol";
-/// Bytes read at once from a connection.
+/// Read buffer size per connection.
 const READ_BYTES: usize = 8_192;
 
 pub(super) async fn serve_websocket<S>(
@@ -58,7 +57,7 @@ pub(super) async fn serve_websocket<S>(
     run(&transport, &flow, reading, write(writer, queue)).await;
 }
 
-/// Admits a browser that wants to speak SIP and comes from a page that may have phones.
+/// Accepts an upgrade that offers the SIP subprotocol and comes from an allowed origin.
 fn admit(
     receiver: &dyn TransportHandler,
     request: &Request,
@@ -107,11 +106,11 @@ where
             return;
         }
     }
-    // If the browser has left, nobody needs to know.
+    // An error just means that the browser is gone.
     let _ = writer.close().await;
 }
 
-/// Text where that is possible: some programs in browsers take nothing else.
+/// Uses a text frame where possible: some browser clients accept nothing else.
 fn message(bytes: Bytes) -> Message {
     match Utf8Bytes::try_from(bytes.clone()) {
         Ok(text) => Message::Text(text),
@@ -132,7 +131,7 @@ async fn read<S>(
     loop {
         let message = match timeout(patience, reader.next()).await {
             Ok(Some(Ok(message))) => message,
-            // The browser has left without a word.
+            // The browser disconnected without a close handshake.
             Ok(Some(Err(Error::Protocol(ProtocolError::ResetWithoutClosingHandshake)))) => return,
             Ok(Some(Err(Error::Capacity(_) | Error::Protocol(_) | Error::Utf8(_)))) => {
                 return transport.stats.count_dropped(DropReason::BadFrame);
@@ -148,8 +147,8 @@ async fn read<S>(
         };
         patience = limits::CONNECTION_IDLE_MAX;
         if bytes.iter().all(u8::is_ascii_whitespace) {
-            // A page cannot send pings, and some send what streams have for that (RFC 5626 §3.5.1).
-            // Without a response, the softphone leaves a node that has lost its lease.
+            // Web pages cannot send WebSocket pings, so some use the CRLF keepalive (RFC 5626 §3.5.1). A fenced
+            // endpoint does not answer, so that the softphone fails over.
             if bytes == b"\r\n\r\n" && !transport.is_quiet() {
                 send(transport, receiver, &flow, &Bytes::from_static(b"\r\n"));
             }

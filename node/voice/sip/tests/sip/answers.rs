@@ -1,4 +1,4 @@
-//! Which response carries the answer to our offer, and how long our answer waits for its ACK.
+//! Which response carries the answer to our offer, and how long our 200 waits for its ACK.
 
 use std::time::{Duration, Instant};
 
@@ -7,7 +7,7 @@ use strowger_sip::leg::LegEvent;
 use strowger_sip::message::{HeaderName, response_to};
 use strowger_sip::transport::Flow;
 
-/// Plays responses of `(status, tag, SDP version)` and returns the SDP that counts as the answer.
+/// Sends responses of `(status, tag, SDP version)` and returns the SDP taken as the answer.
 async fn answer_of(responses: &[(u16, &str, Option<u32>)]) -> Option<String> {
     let (us, script) = (side(), Script::new().await);
     let (leg, mut events) = us.call(script.address(), Some(SDP.to_owned()));
@@ -37,12 +37,12 @@ async fn answer_given_in_a_183_holds_when_the_200_has_none() {
     for (responses, expected) in [
         (&[(183, "one", Some(2)), (200, "one", None)][..], Some(2)),
         (&[(180, "one", Some(2)), (200, "one", None)], Some(2)),
-        // The 200 repeats or changes the SDP: the 200 counts.
+        // The 200 repeats or changes the SDP: it wins.
         (&[(183, "one", Some(2)), (200, "one", Some(2))], Some(2)),
         (&[(183, "one", Some(2)), (200, "one", Some(3))], Some(3)),
-        // Several provisional responses: the last one counts.
+        // Several provisional responses: the last one wins.
         (&[(183, "one", Some(2)), (183, "one", Some(3)), (180, "one", None), (200, "one", None)], Some(3)),
-        // Two phones rang: the one that answered counts.
+        // Two forks: the one that answers wins.
         (&[(183, "one", Some(2)), (183, "two", Some(3)), (200, "one", None)], Some(2)),
         (&[(183, "one", Some(2)), (200, "two", None)], None),
         (&[(200, "one", None)], None),
@@ -63,7 +63,7 @@ async fn refused_offer_is_made_again_in_each_of_its_other_forms() {
         let leg = us.endpoint.invite(invite, sink).unwrap();
         for (version, status) in [(1, 488), (2, 606), (3, last)] {
             let (request, from) = loop {
-                // The one before may have been repeated.
+                // Skip retransmissions of the previous INVITE.
                 let (request, from) = script.request("INVITE").await;
                 if request.body == sdp(version).into_bytes() {
                     break (request, from);
@@ -94,7 +94,7 @@ async fn hurried_answer_waits_for_its_ack_five_seconds_not_thirty_two() {
     let start = Instant::now();
     leg.answer(sdp(2)).unwrap();
     assert_eq!(events.next().await, LegEvent::AckTimeout);
-    // In this test all times are divided by 25.
+    // Test timers are scaled down by 25.
     let waited = start.elapsed();
     assert!(waited >= Duration::from_millis(200), "{waited:?}");
     assert!(waited < Duration::from_millis(1_280), "{waited:?}");

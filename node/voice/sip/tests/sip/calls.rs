@@ -1,4 +1,4 @@
-//! Two endpoints call each other over loopback, through every path of a leg.
+//! Calls between two endpoints over loopback, covering every leg code path.
 
 use crate::common::{Events, SDP, Seen, Side, events, heir, next_token, sdp, side, side_with, spec};
 use strowger_sip::leg::{Leg, LegEndedBy, LegError, LegEvent};
@@ -9,7 +9,7 @@ fn ended(by: LegEndedBy, q850: Option<u16>) -> LegEvent {
     LegEvent::Ended { by, q850 }
 }
 
-/// A call that is answered on both sides: caller, its events, callee, its events.
+/// Establishes a call; returns the caller, its events, the callee and its events.
 async fn up(a: &Side, b: &Side) -> (Leg, Events, Leg, Events) {
     let (caller, mut at_caller) = a.call(b.address, Some(sdp(1)));
     let (callee, mut at_callee) = b.incoming().await;
@@ -174,7 +174,7 @@ async fn glare_is_resolved_and_both_reinvites_get_through() {
     // Both are sent before either side reads, so there is always glare.
     caller.reinvite(Some(sdp(3))).unwrap();
     callee.reinvite(Some(sdp(13))).unwrap();
-    // The callee repeats its offer first. The caller's is out of date then, and a new one follows.
+    // The callee retries first. The caller's offer is then stale, and it sends a new one.
     let (mut answered, mut offered) = (0, 0);
     while answered < 2 || offered < 2 {
         tokio::select! {
@@ -251,7 +251,7 @@ async fn a_leg_taken_over_by_another_endpoint_goes_on() {
     let (a, b) = (side(), side());
     let (caller, _at_caller, _callee, mut at_callee) = up(&a, &b).await;
     let dialog = caller.dialog().unwrap();
-    // The old owner dies; a new one takes over its address and the dialog.
+    // The old owner crashes; a new one takes over its address and the dialog.
     a.endpoint.shutdown().await;
     let new = side_with(false, |_| {});
     new.endpoint.unbind(crate::common::LOOPBACK).await;
@@ -302,7 +302,7 @@ async fn callee_of_orphaned_dialog_gets_bye() {
         let (callee, mut at_callee) = b.incoming().await;
         callee.answer(sdp(2)).unwrap();
         assert!(matches!(at_caller.next().await, LegEvent::Answered { .. }));
-        // This dialog is committed; the ACK goes out after that, or never.
+        // The dialog is checkpointed before the ACK, which may never be sent.
         let dialog = caller.dialog().unwrap();
         if acked {
             caller.ack(None).unwrap();
@@ -314,7 +314,7 @@ async fn callee_of_orphaned_dialog_gets_bye() {
             assert_eq!(at_callee.next().await, LegEvent::Acked { sdp: None });
         }
         assert_eq!(at_callee.next().await, ended(LegEndedBy::Peer, Some(41)));
-        // The next owner of the address tells it again.
+        // The address's next holder sends the BYE again.
         assert!(new.endpoint.end_dialog(dialog, 2, 41, None).await.is_ok());
     }
 }
@@ -373,7 +373,7 @@ async fn answer_to_orphaned_invite_is_ended() {
 async fn messages_for_another_nodes_leg_reach_it() {
     let (front, phone) = (side_with(true, |_| {}), side());
     let owner = side_with(false, |_| {});
-    // The owner's leg sends from the front's address, which the owner has not bound.
+    // The owner's leg sends from the front node's address, which the owner has not bound.
     let (sink, mut at_owner) = events();
     let flow = Flow::udp(front.address, phone.address);
     let leg = owner.endpoint.invite(spec(flow, Some(SDP.to_owned())), sink).unwrap();

@@ -8,7 +8,7 @@ use strowger_sip::transport::Flow;
 
 const ANSWER: HeaderName = HeaderName::ProxyAuthorization;
 
-/// A call to the carrier from an account that answers the realm `lines`.
+/// Calls the carrier with credentials for the realm `lines`.
 async fn call(side: &crate::common::Side, carrier: &Script) -> (Leg, Events) {
     let (sink, at_leg) = events();
     let mut invite = spec(Flow::udp(side.address, carrier.address()), Some(sdp(1)));
@@ -22,7 +22,7 @@ fn challenge(request: &Request, realm: &str) -> Response {
     response.with_header(HeaderName::ProxyAuthenticate, challenge)
 }
 
-/// The next request with this method that comes with an answer; others are challenged.
+/// The next request with this method that carries credentials; others are challenged.
 async fn answered(carrier: &Script, method: &str) -> (Request, SocketAddr) {
     loop {
         let (request, from) = carrier.request(method).await;
@@ -57,7 +57,7 @@ async fn every_request_of_a_call_answers_its_challenge() {
     leg.ack(None).unwrap();
     let ack = loop {
         let (ack, _) = carrier.request("ACK").await;
-        // The refusals are acknowledged too.
+        // The challenges are acknowledged too.
         if ack.headers.cseq().unwrap().number == 2 {
             break ack;
         }

@@ -1,4 +1,4 @@
-//! Shared by the tests: a handler that queues what it receives, short timers, a scripted peer.
+//! Test helpers: a handler that queues its callbacks, short timers, and a scripted peer.
 
 use bytes::Bytes;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -47,13 +47,13 @@ pub enum Seen {
 
 pub struct Queue(pub UnboundedSender<Seen>, pub bool);
 
-/// The present flows of registered phones, by the leg whose far end the phone is.
+/// The current registration flows of each leg's phone.
 pub static REGISTERED: std::sync::Mutex<Vec<(LegToken, Flow)>> = std::sync::Mutex::new(Vec::new());
 
 /// Legs whose peers may change their address.
 pub static ROAMING: std::sync::Mutex<Vec<LegToken>> = std::sync::Mutex::new(Vec::new());
 
-/// Call-IDs of callers whose calls are about to be taken over.
+/// Call-IDs of calls that are about to fail over.
 pub static AWAITED: std::sync::Mutex<Vec<String>> = std::sync::Mutex::new(Vec::new());
 
 impl Handler for Queue {
@@ -105,7 +105,7 @@ impl Handler for Queue {
     }
 }
 
-/// An account that answers the realm `lines`.
+/// Credentials for the realm `lines`.
 pub fn account() -> Credentials {
     Credentials { user: "co1".to_owned(), password: "geheim".to_owned(), realms: vec!["lines".to_owned()] }
 }
@@ -131,7 +131,7 @@ pub fn side() -> Side {
     side_with(false, |_| {})
 }
 
-/// Another endpoint that takes over the address of one that has died.
+/// Shuts an endpoint down and starts a new one on its address.
 pub async fn heir(of: &Side) -> Side {
     of.endpoint.shutdown().await;
     let new = side();
@@ -152,7 +152,7 @@ impl Side {
         }
     }
 
-    /// The next INVITE as a leg.
+    /// Accepts the next INVITE as a leg.
     pub async fn incoming(&self) -> (Leg, Events) {
         let invite = self.invite().await;
         let (sink, events) = events();
@@ -201,7 +201,7 @@ impl Events {
     }
 }
 
-/// A peer whose messages are all written by the test.
+/// A raw UDP peer driven entirely by the test.
 pub struct Script {
     pub socket: UdpSocket,
 }
@@ -248,7 +248,7 @@ impl Script {
         self.socket.send_to(bytes.as_ref(), to).await.unwrap();
     }
 
-    /// A request text from this peer.
+    /// The head of a request from this peer.
     pub fn text(&self, method: &str, cseq: u32, branch: &str, to_tag: &str, extra: &str) -> String {
         let me = self.address();
         let tag = if to_tag.is_empty() { String::new() } else { format!(";tag={to_tag}") };

@@ -1,4 +1,4 @@
-//! Phones that are away, have connected anew, or are behind a proxy; idle connections.
+//! Phones that are unreachable, have reconnected, or are behind a proxy; idle connections.
 
 use crate::common::{END, Script, Side, events, heir, sdp, side, side_with, spec};
 use std::time::{Duration, Instant};
@@ -9,7 +9,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
-/// Sends an INVITE that is given up if no response comes within 100 ms.
+/// Sends an INVITE with a response timeout of 100 ms.
 async fn unheard(us: &Side, script: &Script) -> (Leg, crate::common::Events, Request) {
     let (sink, events) = events();
     let mut spec = spec(Flow::udp(us.address, script.address()), Some(sdp(1)));
@@ -75,7 +75,7 @@ async fn read(stream: &mut TcpStream, start: &str) -> Message {
     }
 }
 
-/// A phone calls over TCP from a port where nothing listens, and is answered.
+/// Establishes an inbound TCP call from a port where nothing listens.
 async fn call_over_tcp(us: &Side) -> (TcpStream, Leg, crate::common::Events) {
     let mut stream = TcpStream::connect(us.tcp).await.unwrap();
     let me = stream.local_addr().unwrap();
@@ -111,7 +111,7 @@ fn register(us: &Side, leg: &Leg, stream: &TcpStream) {
 
 #[tokio::test]
 async fn bye_reaches_a_phone_that_reconnected() {
-    // The phone registers anew before we hang up, or after it.
+    // The phone re-registers before or after we hang up.
     for before in [true, false] {
         let us = side();
         let (stream, leg, mut events) = call_over_tcp(&us).await;
@@ -141,7 +141,7 @@ async fn phone_without_connection_has_not_replied() {
     let us = side();
     let (stream, leg, mut events) = call_over_tcp(&us).await;
     drop(stream);
-    // By then its connection is known to be closed.
+    // Let the endpoint notice the closed connection.
     tokio::time::sleep(Duration::from_millis(100)).await;
     leg.send_options().unwrap();
     assert_eq!(events.next().await, LegEvent::Replied { status: 408 });
@@ -156,7 +156,7 @@ async fn phone_that_listens_is_connected_to_before_its_call() {
     assert!(us.endpoint.connect(&flow).await);
     assert!(us.endpoint.is_flow_alive(&flow));
     let (mut stream, _) = phone.accept().await.unwrap();
-    // From now on, only the connection leads there.
+    // With the listener closed, only the existing connection reaches the phone.
     drop(phone);
     assert!(us.endpoint.connect(&flow).await);
     let (sink, _events) = events();
@@ -230,7 +230,7 @@ async fn caller_that_is_there_acknowledges_the_answer_again() {
     let ack = phone.text("ACK", 1, "b", &tag, END);
     phone.send(&ack, us.address).await;
     assert_eq!(events.next().await, LegEvent::Acked { sdp: None });
-    // Behind the answer to this one, no earlier repetition can come.
+    // Once this is answered, no earlier retransmission is still in flight.
     let options = phone.text("OPTIONS", 2, "c", &tag, END);
     phone.send(options, us.address).await;
     phone.response("OPTIONS", 200).await;
@@ -278,7 +278,7 @@ async fn every_request_to_a_phone_behind_a_proxy_names_the_path() {
     };
     let (invite, _) = proxy.request("INVITE").await;
     assert_eq!(routes(&invite), path);
-    // The proxy writes no Record-Route, and the phone cannot be reached directly.
+    // The proxy adds no Record-Route, and the phone is not directly reachable.
     let answer = response_to(&invite, 200, "", Some("one"))
         .with_header(HeaderName::Contact, "<sip:phone@192.0.2.10:5060>")
         .with_body("application/sdp", sdp(2));
@@ -354,7 +354,7 @@ async fn next_owner_repeats_ack_and_bye_of_the_dead_one() {
     let number = |bye: &Request| bye.headers.cseq().unwrap().number;
     let second_bye = loop {
         let (bye, _) = phone.request("BYE").await;
-        // The first one was repeated while its node lived.
+        // Skip retransmissions from the old owner.
         if number(&bye) != number(&first_bye) {
             break bye;
         }

@@ -1,4 +1,4 @@
-//! Keys in INFO requests over a network that loses messages: each arrives once, in its place.
+//! DTMF via INFO over a lossy network: each digit arrives exactly once, in order.
 
 use crate::common::{END, Events, Script, Seen, Side, events, intervals, next_token, sdp, side};
 use strowger_sip::leg::{Leg, LegEvent};
@@ -6,10 +6,10 @@ use strowger_sip::message::{Message, response_to};
 use tokio::time::timeout;
 
 const KIND: &str = "application/dtmf-relay";
-/// Keys of a call in each direction. A leg takes no more requests than this at once.
+/// Digits per call in each direction, within a leg's limit on pending requests.
 const KEYS: usize = 30;
 
-/// Decides which messages are lost: two of a hundred.
+/// Deterministic packet loss of two percent.
 struct Loss(u64);
 
 impl Loss {
@@ -23,18 +23,18 @@ impl Loss {
     }
 }
 
-/// The bodies of the keys of a call. Some follow each other twice.
+/// The INFO bodies for a call's digits, including repeated digits.
 fn bodies(call: usize) -> Vec<String> {
     let key = |n: usize| (call + n / 2) % 10;
     let body = |n| format!("Signal={}\r\nDuration={}\r\n", key(n), 100 + n);
     (0..KEYS).map(body).collect()
 }
 
-/// A call from the phone that is up, with the tag of our side.
+/// Establishes an inbound call; also returns our tag.
 async fn call(us: &Side, phone: &Script) -> (Leg, Events, String) {
     let invite = phone.with_sdp("INVITE", 1, "a", "");
     phone.send(invite, us.address).await;
-    // Late answers to the keys of the call before may come first.
+    // Late responses from the previous call may come first.
     let invite = loop {
         if let Seen::Invite(invite) = us.seen().await {
             break invite;
@@ -51,7 +51,7 @@ async fn call(us: &Side, phone: &Script) -> (Leg, Events, String) {
     (leg, events, tag)
 }
 
-/// The phone sends its keys. It repeats each until the answer comes.
+/// Sends the digits from the phone, retransmitting each until it is answered.
 async fn press(us: &Side, phone: &Script, tag: &str, keys: &[String], loss: &mut Loss) {
     for (number, key) in (2..).zip(keys) {
         let length = key.len();
@@ -68,7 +68,7 @@ async fn press(us: &Side, phone: &Script, tag: &str, keys: &[String], loss: &mut
     }
 }
 
-/// Waits for the 200 to a request, until it is time to repeat that.
+/// Waits for the 200 to a request until its retransmission is due.
 async fn is_answered(phone: &Script, number: u32, loss: &mut Loss) -> bool {
     while let Ok((message, _)) = timeout(intervals().t1, phone.next()).await {
         let Message::Response(response) = message else {
@@ -83,8 +83,7 @@ async fn is_answered(phone: &Script, number: u32, loss: &mut Loss) -> bool {
     false
 }
 
-/// The phone takes keys until it has as many as were sent. It refuses what comes too late, as RFC 3261
-/// §12.2.2 asks for.
+/// Receives all digits at the phone, rejecting out-of-order requests as RFC 3261 §12.2.2 requires.
 async fn take(us: &Side, phone: &Script, loss: &mut Loss) -> Vec<String> {
     let (mut keys, mut last, mut answered) = (Vec::new(), 0, Vec::new());
     while keys.len() < KEYS {
@@ -111,13 +110,13 @@ async fn take(us: &Side, phone: &Script, loss: &mut Loss) -> Vec<String> {
     keys
 }
 
-/// Sends so many keys in each direction.
+/// Sends `count` digits in each direction.
 async fn each_arrives_once(count: usize) {
     let seed = 4_733;
     println!("{count} keys in each direction, seed {seed}");
     let mut loss = Loss(seed);
     let us = side();
-    // Phones keep their ports, so that no call has the Call-ID of another.
+    // Keep the phones' ports bound, so that Call-IDs stay unique.
     let mut phones = Vec::new();
     for number in 0..count.div_ceil(KEYS) {
         let phone = Script::new().await;
@@ -129,7 +128,7 @@ async fn each_arrives_once(count: usize) {
             assert_eq!(events.next().await, expected);
         }
         assert_eq!(events.try_next(), None, "none counts twice");
-        // Somebody presses them faster than they are answered.
+        // Send digits faster than they are answered.
         for key in &keys {
             leg.send_info(KIND, key.clone()).unwrap();
         }

@@ -1,4 +1,4 @@
-//! An endpoint behind a router: a far end beyond it is told the address of the router.
+//! An endpoint behind NAT advertises its public address to external peers.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -28,7 +28,7 @@ async fn via_and_contact_name_the_router_only_outside() {
         assert!(via.starts_with(&format!("SIP/2.0/UDP {known};")), "{via}");
         let own = invite.headers.get(&HeaderName::Contact);
         assert_eq!(own, Some(contact.as_str()));
-        // The response repeats that Via, and counts as one to us.
+        // A response with that Via is recognised as ours.
         let there = format!("<sip:{}>", script.address());
         let mut answer = response_to(&invite, 200, "", Some("x"));
         answer.headers.push(HeaderName::Contact, there);
@@ -51,7 +51,7 @@ async fn via_and_contact_name_the_router_only_outside() {
 #[tokio::test]
 async fn answers_are_ours_when_the_address_in_their_via_is_gone() {
     let (us, script) = (side(), Script::new().await);
-    // The router leaves the site while a phone beyond it rings.
+    // The public address is removed while an external phone is ringing.
     us.endpoint.set_public_address(Some(PublicAddress {
         address: IpAddr::from([203, 0, 113, 5]),
         inside: Vec::new(),
@@ -68,7 +68,7 @@ async fn answers_are_ours_when_the_address_in_their_via_is_gone() {
     script.send(answer.to_bytes(), us.address).await;
     assert!(matches!(events.next().await, LegEvent::Answered { .. }));
 
-    // Another node, whose address nobody has any more, has sent an INVITE that is cancelled here.
+    // Cancel an INVITE sent by another node whose address is no longer held.
     let flow = Flow::udp(us.address, script.address());
     let sent = spec(flow, None);
     us.endpoint.cancel_orphaned(&OrphanedInvite {

@@ -92,11 +92,11 @@ async fn ack_for_the_old_owners_answer_does_not_end_the_call() {
 
 #[tokio::test]
 async fn bye_is_answered_after_commit_or_a_long_wait() {
-    // A node without a lease may be about to lose its calls, and says no more than another one.
+    // A node without a lease may be about to lose its calls, so it defers the 200 too.
     for (is_known, is_quiet) in [(true, false), (true, true), (false, false)] {
         let us = side_with(false, |config| {
             config.byes_wait = true;
-            // In this test all times are halved.
+            // Test timers are halved.
             config.intervals.t1 = Duration::from_millis(250);
         });
         let script = Script::new().await;
@@ -127,7 +127,7 @@ async fn bye_is_answered_after_commit_or_a_long_wait() {
             leg.confirm_end();
         }
         script.response("BYE", 200).await;
-        // A repeated BYE gets the same answer at once.
+        // A retransmitted BYE gets the same response immediately.
         script.send(&bye, us.address).await;
         script.response("BYE", 200).await;
         assert_eq!(events.try_next(), None);

@@ -6,14 +6,14 @@ use strowger_sip::message::{Message, parse};
 use strowger_sip::sdp;
 use strowger_tests::torture;
 
-/// Inputs of the long proof. `node/voice/media/tests/media/lifecycle/hostile.rs` has the rest of a million: sound, checks of the way and
+/// Input counts for the long fuzz test. The media tests supply the rest of a million inputs: RTP, ICE checks and
 /// handshakes.
 const MESSAGES: usize = 500_000;
 const DESCRIPTIONS: usize = 200_000;
-/// Memory that the process may have more at the end than after a tenth of them, in KiB.
+/// Allowed memory growth after the first tenth of the messages, in KiB.
 const GROWTH_MAX: u64 = 20_000;
 
-/// A description with all that encrypted phones, browsers and fax machines write into theirs.
+/// An SDP with SRTP, WebRTC and T.38 attributes.
 const DESCRIPTION: &str = "v=0\r\no=- 1 2 IN IP4 192.0.2.20\r\ns=-\r\nc=IN IP6 2001:db8::20\r\nt=0 0\r\n\
     a=group:BUNDLE 0\r\na=ice-lite\r\nm=audio 40000 UDP/TLS/RTP/SAVPF 111 9 0 101\r\nc=IN IP4 192.0.2.20\r\n\
     a=mid:0\r\na=rtpmap:111 opus/48000/2\r\na=fmtp:111 minptime=10;useinbandfec=1\r\n\
@@ -31,7 +31,7 @@ fn corpus() -> Vec<Vec<u8>> {
     cases.map(|case| case.bytes).collect()
 }
 
-/// Calls every accessor that the exchange uses on accepted messages; none may panic.
+/// Calls every accessor that the PBX uses on accepted messages; none may panic.
 fn touch(message: &Message) {
     let headers = message.headers();
     let _ = (headers.from(), headers.to(), headers.via(), headers.cseq(), headers.contact_uri());
@@ -88,7 +88,7 @@ proptest! {
         let _ = sdp::parse(&String::from_utf8_lossy(&bytes));
     }
 
-    /// An accepted message that is written again must be accepted again, with the same content.
+    /// Re-serialising an accepted message must yield an accepted message with the same content.
     #[test]
     fn accepted_messages_survive_a_round_trip(
         mut bytes in prop::sample::select(corpus()),
@@ -103,7 +103,7 @@ proptest! {
     }
 }
 
-/// Memory of this process, in KiB.
+/// Resident set size of this process, in KiB.
 fn resident_kib() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
@@ -111,7 +111,7 @@ fn resident_kib() -> u64 {
     word.unwrap().parse().unwrap()
 }
 
-/// Up to a dozen changes, the same ones in each run (SplitMix64).
+/// Up to a dozen deterministic mutations (SplitMix64).
 fn edits(state: &mut u64) -> Vec<(u16, u8, u8)> {
     let mut next = || {
         *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
@@ -159,11 +159,10 @@ fn changed_messages_end_nothing_and_leave_nothing() {
     assert!(grown < GROWTH_MAX, "{grown} KiB");
 }
 
-/// We refuse some messages that another well-tested parser accepts, but only for faults that the
-/// other parser does not check.
+/// We reject some messages that another well-tested parser accepts, but only for errors that it does not check.
 #[test]
 fn agrees_with_another_parser_on_the_corpus() {
-    /// Errors that leave the meaning clear, which only we accept.
+    /// Unambiguous errors that only we tolerate.
     const TOLERATED: &[&str] = &["Date in another time zone", "two Max-Forwards", "overflow in optional headers"];
     let limits = sipx_sip::Limits::datagram();
     let mut differ = Vec::new();

@@ -1,4 +1,4 @@
-//! The small phone against a tiny exchange: registration with digest, and a challenged call.
+//! The test phone against a minimal PBX: digest registration and a challenged call.
 
 use crate::common::{LOOPBACK, Seen, Side, events, next_token, sdp, side};
 use std::time::SystemTime;

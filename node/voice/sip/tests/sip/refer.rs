@@ -1,15 +1,15 @@
-//! REFER within a call, as scripted phones send it, and the reports they get.
+//! In-dialog REFER from scripted phones, and the resulting NOTIFYs.
 
 use crate::common::{END, Events, Script, Side, side};
 use strowger_sip::leg::{Leg, LegEvent};
 use strowger_sip::message::{HeaderName, Request, response_to};
 
-/// The headers of a REFER that names this address.
+/// The headers of a REFER to this address.
 fn to(address: &str) -> String {
     format!("Refer-To: {address}\r\n{END}")
 }
 
-/// A scripted phone that talks with us: our leg, its events, and our tag.
+/// Establishes a call from a scripted phone; returns our leg, its events and our tag.
 async fn talk(phone: &Script, exchange: &Side) -> (Leg, Events, String) {
     let invite = phone.with_sdp("INVITE", 1, "i", "");
     phone.send(invite, exchange.address).await;
@@ -25,7 +25,7 @@ async fn talk(phone: &Script, exchange: &Side) -> (Leg, Events, String) {
     (leg, events, tag)
 }
 
-/// The next NOTIFY, which the phone accepts: its subscription state and its body.
+/// Accepts the next NOTIFY, and returns it with its body.
 async fn notified(phone: &Script) -> (Request, String) {
     let (notify, from) = phone.request("NOTIFY").await;
     let ok = response_to(&notify, 200, "", None);
@@ -56,7 +56,7 @@ async fn accepted_refer_is_reported_on_to_its_end() {
     let state = notify.headers.get(&HeaderName::SubscriptionState).unwrap();
     assert!(state.starts_with("terminated"), "{state}");
     assert_eq!(body, "SIP/2.0 486 Busy Here\r\n");
-    // The call goes on, and the phone may try again.
+    // The call continues, and the phone may try again.
     let refer = phone.text("REFER", 3, "s", &tag, &to("sip:1004@demo.invalid"));
     phone.send(&refer, exchange.address).await;
     let again = events.next().await;
@@ -78,7 +78,7 @@ async fn contact_names_the_conference_to_which_a_leg_leads() {
     let ack = phone.text("ACK", 1, "a", tag, END);
     phone.send(ack, exchange.address).await;
     assert_eq!(events.next().await, LegEvent::Acked { sdp: None });
-    // A phone would take the conference to be over if a later message named another address.
+    // A phone would consider the conference ended if a later Contact differed.
     leg.reinvite(Some(crate::common::sdp(3))).unwrap();
     let (again, _) = phone.request("INVITE").await;
     assert_eq!(again.headers.get(&HeaderName::Contact), Some(&*wanted));
@@ -132,12 +132,12 @@ async fn refers_that_cannot_be_served_are_refused_at_once() {
         phone.response("REFER", status).await;
         cseq += 1;
     }
-    // Outside a dialog there is nobody to pass on.
+    // Outside a dialog there is no call to transfer.
     let refer = phone.text("REFER", cseq, "out", "", &to("<sip:1003@demo.invalid>"));
     phone.send(&refer, exchange.address).await;
     phone.response("REFER", 481).await;
     assert!(events.try_next().is_none());
-    // One that is unanswered when the leg ends is answered with that.
+    // A REFER still pending when the leg ends gets a 481.
     let refer = phone.text("REFER", cseq + 1, "last", &tag, &to("<sip:1003@demo.invalid>"));
     phone.send(&refer, exchange.address).await;
     events.next().await;
@@ -168,7 +168,7 @@ async fn phone_that_knows_no_reports_keeps_its_call() {
 async fn new_owner_accepts_a_repeated_refer_without_a_second_transfer() {
     let (phone, exchange) = (Script::new().await, side());
     let (leg, mut events, tag) = talk(&phone, &exchange).await;
-    // The old owner committed the request and died; the new one reports before it is repeated.
+    // The old owner committed the REFER and crashed; the new one sends NOTIFY before the retransmission arrives.
     leg.notify_refer(2, 100).unwrap();
     notified(&phone).await;
     let refer = phone.text("REFER", 2, "r", &tag, &to("<sip:1003@demo.invalid>"));

@@ -1,4 +1,4 @@
-//! Provisional responses that must arrive (RFC 3262), in both roles.
+//! Reliable provisional responses (RFC 3262), as UAS and UAC.
 
 use std::time::{Duration, Instant};
 
@@ -21,13 +21,13 @@ fn invite(script: &Script) -> String {
     script.text("INVITE", 1, "a", "", &text)
 }
 
-/// The lines of a PRACK for this response.
+/// The RAck header line for this response.
 fn rack(response: &Response) -> String {
     let rseq = response.headers.number(&HeaderName::RSeq).unwrap();
     format!("RAck: {rseq} 1 INVITE\r\n")
 }
 
-/// Reads on for a while, and returns the statuses that came for the INVITE.
+/// Waits briefly, and returns the statuses received for the INVITE.
 async fn statuses(script: &Script, us: &Side) -> Vec<u16> {
     tokio::time::sleep(Duration::from_millis(200)).await;
     script.send(script.text("OPTIONS", 99, "last", "", END), us.address).await;
@@ -108,7 +108,7 @@ async fn hurried_answer_waits_five_seconds_for_a_prack() {
     leg.answer(sdp(2)).unwrap();
     let (by, q850) = (LegEndedBy::Lost, Some(102));
     assert_eq!(events.next().await, LegEvent::Ended { by, q850 });
-    // In this test all times are divided by 25.
+    // Test timers are scaled down by 25.
     let waited = start.elapsed();
     assert!(waited >= Duration::from_millis(200), "{waited:?}");
     assert!(waited < Duration::from_millis(1_200), "{waited:?}");
@@ -159,7 +159,7 @@ async fn offer_in_a_prack_is_answered_in_its_200() {
     assert_eq!(dialog.remote_sdp, Some(sdp(7)));
 }
 
-/// A provisional response of a phone with this tag.
+/// A reliable provisional response from the fork with this tag.
 fn early(invite: &Request, script: &Script, (status, tag): (u16, &str), rseq: u32) -> Response {
     let contact = format!("<sip:{tag}@{}>", script.address());
     response_to(invite, status, "", Some(tag))
@@ -168,7 +168,7 @@ fn early(invite: &Request, script: &Script, (status, tag): (u16, &str), rseq: u3
         .with_header(HeaderName::RSeq, rseq.to_string())
 }
 
-/// The next PRACK as tag, RAck and sequence number. It is answered.
+/// Answers the next PRACK, and returns its To tag, RAck and CSeq.
 async fn prack(script: &Script, us: &Side) -> (String, String, u32) {
     let (prack, _) = script.request("PRACK").await;
     script.send(response_to(&prack, 200, "", None).to_bytes(), us.address).await;
@@ -179,7 +179,7 @@ async fn prack(script: &Script, us: &Side) -> (String, String, u32) {
     (tag.to_owned(), rack.to_owned(), headers.cseq().unwrap().number)
 }
 
-/// An endpoint with the timers of RFC 3261, so that nothing is repeated within a test.
+/// An endpoint with the default RFC 3261 timers, so that nothing is retransmitted during a test.
 fn patient() -> Side {
     side_with(false, |config| config.intervals = Intervals::default())
 }
@@ -196,7 +196,7 @@ async fn each_fork_gets_its_pracks_in_order() {
     assert_eq!(events.next().await, LegEvent::Ringing);
     let told = |tag: &str, rack: &str, cseq| (tag.to_owned(), rack.to_owned(), cseq);
     assert_eq!(prack(&script, &us).await, told("one", "7 1 INVITE", 2));
-    // One that has come before, and one whose predecessor is missing, say nothing.
+    // Duplicate and out-of-order responses are ignored.
     script.send(one.to_bytes(), us.address).await;
     let ninth = early(&invite, &script, (182, "one"), 9);
     script.send(ninth.to_bytes(), us.address).await;

@@ -1,4 +1,4 @@
-//! TLS and WebSocket: connections that phones and browsers open, and servers that we connect to.
+//! TLS and WebSocket: inbound connections from phones and browsers, and outbound connections to servers.
 
 use crate::common::{END, LOOPBACK, PATIENCE, Queue, Seen, events, sdp, spec};
 use futures_util::{SinkExt, StreamExt};
@@ -27,10 +27,10 @@ use tokio_tungstenite::tungstenite::{Error, Message as Frame};
 use tokio_tungstenite::{WebSocketStream, client_async};
 
 const NAME: &str = "exchange.invalid";
-/// The page that may have phones.
+/// The allowed WebSocket origin.
 const PAGE: &str = "https://crm.example";
 
-/// A certificate that can be replaced.
+/// A server certificate that can be replaced at runtime.
 #[derive(Debug)]
 struct Shown(Mutex<Arc<CertifiedKey>>);
 
@@ -55,7 +55,7 @@ fn trusting(certificate: &CertificateDer<'static>) -> RootCertStore {
     roots
 }
 
-/// The certificate that an exchange shows when it connects: to everybody, or only to those who know its authority.
+/// A client certificate, presented always or only if the server lists the given CA.
 #[derive(Debug)]
 struct OwnKey(Arc<CertifiedKey>, Option<Vec<u8>>);
 
@@ -71,7 +71,7 @@ impl ResolvesClientCert for OwnKey {
     }
 }
 
-/// Queues what it receives, and knows one server, and far ends that have to prove themselves when they connect.
+/// Queues callbacks, and provides one TLS server and the clients that must authenticate.
 struct Judge {
     queue: Queue,
     server: Option<TlsServer>,
@@ -108,7 +108,7 @@ impl Handler for Judge {
 struct Exchange {
     endpoint: Endpoint,
     bound: BoundAddresses,
-    /// The certificate that it shows, and the same for clients that trust it.
+    /// Serves `certificate`, which clients use as their trust anchor.
     shown: Arc<Shown>,
     certificate: CertificateDer<'static>,
     seen: UnboundedReceiver<Seen>,
@@ -137,7 +137,7 @@ impl Exchange {
         seen.expect("something in time").unwrap()
     }
 
-    /// Answers the next REGISTER; its flow is the way to the phone.
+    /// Answers the next REGISTER and returns its flow.
     async fn registered(&mut self) -> Flow {
         let Seen::Request(request) = self.seen().await else {
             panic!("not a REGISTER");
@@ -173,7 +173,7 @@ async fn connect(to: SocketAddr, trusted: &CertificateDer<'static>) -> std::io::
     TlsConnector::from(Arc::new(config)).connect(name, stream).await
 }
 
-/// A request of a phone that does not say where it is.
+/// A request from a phone with an unroutable Via and Contact.
 fn request(method: &str, protocol: Protocol, n: u32) -> String {
     let protocol = protocol.as_str();
     format!(
@@ -246,7 +246,7 @@ async fn phone_is_called_over_the_tls_connection_it_opened() {
     until("the connection is gone", || !us.endpoint.is_flow_alive(&flow)).await;
     let (sink, mut at_caller) = events();
     let _leg = us.endpoint.invite(spec(flow, Some(sdp(1))), sink).unwrap();
-    // Nobody connects to a phone, and the caller need not wait to learn that.
+    // We never connect to a phone over TLS, so the call fails immediately.
     let failed = at_caller.next().await;
     assert!(matches!(failed, LegEvent::Failed { status: 503, .. }));
 }
@@ -263,7 +263,7 @@ async fn calls_go_only_to_a_server_that_proves_its_name() {
         (known(NAME, &own(), Vec::new()), true),
         (known("other.invalid", &own(), Vec::new()), false),
         (known(NAME, &stranger, Vec::new()), false),
-        // A file with the certificate itself is enough, whatever name it has.
+        // A pinned certificate is accepted regardless of its name.
         (known("192.0.2.50", &stranger, vec![own()]), true),
     ];
     for (server, is_right) in servers {
@@ -289,14 +289,14 @@ async fn calls_go_only_to_a_server_that_proves_its_name() {
     }
 }
 
-/// The far end `branch`, with a certificate for this host from this authority.
+/// The TLS client `branch`, expected to present a certificate for this host from this CA.
 fn branch(host: &str, authority: &CertificateDer<'static>, pinned: Vec<CertificateDer<'static>>) -> TlsClient {
     let name = "branch".to_owned();
     TlsClient::new(name, &[host.to_owned()], trusting(authority), pinned).unwrap()
 }
 
 impl Exchange {
-    /// Another exchange that shows this certificate calls us; returns it, and the way of its call.
+    /// Receives a call from another PBX with this client certificate; returns that PBX and the call's flow.
     async fn called_by(&mut self, shown: Option<OwnKey>) -> (Self, Flow) {
         let shown = shown.map(|key| Arc::new(key) as Arc<dyn ResolvesClientCert>);
         let server = TlsServer::new(NAME, trusting(&self.certificate), Vec::new(), shown).unwrap();
@@ -442,7 +442,7 @@ async fn address_is_served_while_another_program_has_its_tls_port() {
     asks(&mut phone, 1).await;
 }
 
-/// A browser on a page of this origin, which offers these subprotocols.
+/// Opens a WebSocket with this Origin and these subprotocols.
 async fn browse<S>(
     stream: S,
     (origin, offered): (Option<&'static str>, Option<&'static str>),
@@ -509,7 +509,7 @@ async fn pages_of_strangers_and_other_subprotocols_are_refused() {
         ((Some("https://evil.example"), Some("sip")), Some(403)),
         ((Some(PAGE), Some("chat, mqtt")), Some(400)),
         ((Some(PAGE), None), Some(400)),
-        // No browser: it says nothing of a page.
+        // Non-browser clients send no Origin.
         ((None, Some("chat, sip")), None),
     ] {
         let stream = TcpStream::connect(us.bound.ws.unwrap()).await.unwrap();
@@ -529,7 +529,7 @@ async fn browser_that_sends_too_much_at_once_is_cut_off() {
     let stream = TcpStream::connect(us.bound.ws.unwrap()).await.unwrap();
     let mut browser = browse(stream, (None, Some("sip"))).await.unwrap();
     let long = "x".repeat(strowger_sip::limits::MESSAGE_BYTES_MAX + 1);
-    // The exchange may close before everything is sent.
+    // The PBX may close before everything is sent.
     let _ = browser.send(Frame::text(long)).await;
     until("it is counted", || us.dropped(DropReason::BadFrame) == 1).await;
 }

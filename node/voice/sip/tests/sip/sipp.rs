@@ -81,7 +81,7 @@ async fn we_call_sipp() {
         .spawn()
         .unwrap();
     let calls = async {
-        // SIPp needs a moment to listen; the INVITE is repeated until it does.
+        // SIPp takes a moment to start listening; the INVITE is retransmitted until then.
         for _ in 0..20 {
             let (leg, events) = us.call(address, Some(SDP.to_owned()));
             follow(leg, events).await;

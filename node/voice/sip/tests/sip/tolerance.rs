@@ -1,4 +1,4 @@
-//! Oddities in headers and SDP do not change what a message means.
+//! Tolerated header and SDP quirks do not change a message's meaning.
 
 use strowger_sip::message::{Message, parse};
 use strowger_sip::sdp;

@@ -1,4 +1,4 @@
-//! UPDATE (RFC 3311), session refreshes (RFC 4028), and whom the peer is told it talks with.
+//! UPDATE (RFC 3311), session refreshes (RFC 4028), and connected identity.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ fn described(lines: &str, version: u32) -> String {
     format!("{lines}Content-Type: application/sdp\r\nContent-Length: {length}\r\n\r\n{text}")
 }
 
-/// A call from the script that is up. The lines are those of its INVITE. Returns the 200 too.
+/// Establishes an inbound call with these extra INVITE header lines. Also returns the 200.
 pub async fn up(us: &Side, script: &Script, lines: &str) -> (Leg, Events, Response) {
     let invite = script.text("INVITE", 1, "a", "", &described(lines, 1));
     script.send(invite, us.address).await;
@@ -57,7 +57,7 @@ async fn callee_changes_the_session_once_we_have_its_answer() {
     let (leg, mut events) = us.call(script.address(), Some(SDP.to_owned()));
     let (invite, _) = script.request("INVITE").await;
     let tag = invite.headers.from_tag().unwrap();
-    // A request within the early dialog that the phone "one" has begun.
+    // A request in the early dialog of the fork "one".
     let within = |method: &str, cseq: u32, text: &str| {
         let text = script.text(method, cseq, &format!("u{cseq}"), tag, text);
         let own = format!("script-{}", script.address().port());
@@ -128,7 +128,7 @@ async fn refusal_after_the_end_brings_no_new_refresh() {
     tokio::time::sleep(Duration::from_millis(200)).await;
     let last = script.text("OPTIONS", 99, "last", "", END);
     script.send(last, us.address).await;
-    // The UPDATE may come again, but nothing new.
+    // The UPDATE may be retransmitted, but no new request is sent.
     while let Message::Request(request) = script.next().await.0 {
         assert_eq!(request.method, Method::Update);
     }
@@ -142,7 +142,7 @@ async fn telling_a_name_makes_no_phone_owe_a_refresh() {
         let (leg, _events, _) = up(&us, &script, &timer).await;
         leg.set_connected_identity(vec![(HeaderName::PAssertedIdentity, "<sip:1@h>".to_owned())]);
         let (update, _) = script.request("UPDATE").await;
-        // This answer leaves the session timer out.
+        // This response omits the session timer.
         answer(&us, &script, &update, 200).await;
         let last = script.text("OPTIONS", 99, "last", "", END);
         script.send(last, us.address).await;
@@ -196,7 +196,7 @@ async fn peer_is_told_with_whom_it_is_connected() {
             let response = script.response("INVITE", status).await;
             assert_eq!(response.headers.get(&name), Some("\"陈\" <sip:1002@h>"));
             if status == 200 {
-                // It is not told again before its ACK, as another exchange is open until then.
+                // The update waits for the ACK, since the INVITE is in progress until then.
                 leg.set_connected_identity(identity("<sip:1003@h>"));
                 let tag = response.headers.to_tag().unwrap();
                 script.send(script.text("ACK", 1, "b", tag, END), us.address).await;
@@ -207,7 +207,7 @@ async fn peer_is_told_with_whom_it_is_connected() {
             let (update, _) = script.request("UPDATE").await;
             assert_eq!(update.headers.get(&name), Some("<sip:1003@h>"));
             assert!(update.body.is_empty());
-            // The call goes on even if the phone does not know what to do with that.
+            // The call continues even if the phone rejects the UPDATE.
             answer(&us, &script, &update, 481).await;
         }
         leg.send_info("text/plain", "x").unwrap();

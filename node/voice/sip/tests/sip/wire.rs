@@ -1,4 +1,4 @@
-//! A scripted peer against one endpoint: lost messages, forks, order, streams.
+//! A scripted peer against one endpoint: message loss, forking, ordering and streams.
 
 use crate::common::{END, Events, SDP, Script, Seen, Side, events, next_token, sdp, side, side_with, spec};
 use strowger_sip::leg::{Leg, LegEndedBy, LegEvent};
@@ -9,7 +9,7 @@ use strowger_sip::transport::{Flow, RateLimits};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// The script's 200 to an INVITE.
+/// The peer's 200 to an INVITE.
 fn ok(invite: &Request, script: &Script, tag: &str) -> Response {
     response_to(invite, 200, "", Some(tag))
         .with_header(HeaderName::Contact, format!("<sip:{tag}@{}>", script.address()))
@@ -24,7 +24,7 @@ async fn a_200_is_repeated_until_the_ack_and_lost_acks_are_sent_again() {
     let answer = ok(&invite, &script, "one").to_bytes();
     script.send(&answer, us.address).await;
     assert!(matches!(events.next().await, LegEvent::Answered { .. }));
-    // A 200 repeated before our ACK is absorbed. One repeated after it gets the same ACK again.
+    // A 200 retransmitted before our ACK is absorbed. One after it gets the same ACK again.
     script.send(&answer, us.address).await;
     leg.ack(None).unwrap();
     let (first, _) = script.request("ACK").await;
@@ -86,7 +86,7 @@ async fn owner_ends_a_200_that_crossed_the_cancel() {
         assert_eq!(events.next().await, LegEvent::Ringing);
         leg.bye(Some(26)).unwrap();
         let (cancel, _) = script.request("CANCEL").await;
-        // With another cause phones list a missed call.
+        // With any other cause, phones log a missed call.
         let elsewhere = Some("SIP;cause=200;text=\"Call completed elsewhere\"");
         assert_eq!(cancel.headers.get(&HeaderName::Reason), elsewhere);
         let answer = ok(&invite, &script, "one").to_bytes();
@@ -220,7 +220,7 @@ async fn unknown_dialogs_and_merged_requests_are_refused() {
     script.response("BYE", 481).await;
     let old = us.endpoint.token_key().tag(next_token());
     script.send(script.text("BYE", 1, "b", &old, END), us.address).await;
-    // It names a call that is over.
+    // The tag is ours, and its call has ended.
     script.response("BYE", 200).await;
     assert!(matches!(us.seen().await, Seen::Unrouted(..)));
     script.send(script.text("CANCEL", 1, "c", "", END), us.address).await;
@@ -258,7 +258,7 @@ async fn session_timer_is_agreed_and_update_refreshes_it() {
     assert_eq!(events.try_next(), None);
 }
 
-/// An endpoint with the timers of RFC 3261, so that nothing is repeated within a test.
+/// An endpoint with the default RFC 3261 timers, so that nothing is retransmitted during a test.
 fn patient() -> Side {
     side_with(false, |config| config.intervals = Intervals::default())
 }
@@ -276,8 +276,7 @@ async fn reinvited(us: &Side, script: &Script) -> (Leg, Events, Request) {
     (leg, events, again)
 }
 
-/// Checks that the far end has been sent nothing more: the next message it receives answers its
-/// own request.
+/// Asserts that nothing more was sent: the peer's next message is the response to its own OPTIONS.
 async fn heard_nothing_more(us: &Side, script: &Script) {
     script.send(script.text("OPTIONS", 9, "last", "", END), us.address).await;
     match script.next().await {
@@ -360,7 +359,7 @@ async fn dropped_leg_stops_retransmitting() {
         legs.push((leg, events));
     }
     legs[0].0.detach();
-    // Some BYEs of the first leg may have been under way.
+    // Some of the first leg's BYEs may already be in flight.
     let (mut last_of_first, mut second) = (0, 0);
     while second < 8 {
         let (bye, _) = script.request("BYE").await;
@@ -508,8 +507,8 @@ async fn a_session_interval_below_our_least_is_refused_with_422() {
     assert_eq!(refused.headers.get(&HeaderName::MinSe), Some("90"));
     let tag = refused.headers.to_tag().unwrap().to_owned();
     script.send(script.text("ACK", 1, "a", &tag, END), us.address).await;
-    // The phone asks again with the interval it was told. A phone that does not understand 422
-    // asks for a short one. Both are accepted.
+    // One phone retries with our Min-SE. Another does not understand 422 and requests a short interval. Both are
+    // accepted.
     for (cseq, branch, seconds, supported) in [(2, "b", 90, timer), (3, "c", 60, "")] {
         let text = offer(cseq, branch, seconds, supported);
         let text = text.replace("Call-ID: ", &format!("Call-ID: {branch}"));
@@ -552,7 +551,7 @@ async fn a_422_of_the_peer_is_answered_with_the_interval_it_wants() {
     script.send(too_small(&reinvite, "1800"), us.address).await;
     let (again, _) = script.request("INVITE").await;
     assert_eq!(asked(&again), (Some(1_800), Some(1_800)));
-    // A 422 that names no longer interval is an ordinary refusal.
+    // A 422 without a higher Min-SE is an ordinary rejection.
     script.send(too_small(&again, "1800"), us.address).await;
     let failed = LegEvent::ReinviteFailed { status: 422 };
     assert_eq!(events.next().await, failed);
@@ -566,7 +565,7 @@ async fn messages_before_a_broken_frame_are_answered() {
     let later = script.text("REGISTER", 2, "t2", "", END);
     let broken = "OPTIONS sip:x SIP/2.0\r\nno length\r\n\r\n";
     stream.write_all(format!("{one}{later}{broken}").as_bytes()).await.unwrap();
-    // The second request is answered after a while, as one that waits for a commit is.
+    // Delay the second response, as if it waited for a commit.
     let Seen::Request(register) = us.seen().await else {
         panic!("the REGISTER came before the break");
     };

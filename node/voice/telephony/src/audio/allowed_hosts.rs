@@ -1,11 +1,11 @@
-//! Determines with which hosts a leg may exchange audio, by how well its far end is known.
+//! Decides which hosts a leg may exchange RTP with, based on how its far end is authenticated.
 //!
-//! The SDP of a far end that has proved its password may name any host for audio; the password may
-//! be stolen, so a host that sends nothing itself gets some seconds of it only. A fixed device is
-//! known by its source address alone, which can be forged, so it exchanges audio only with the host
-//! it signals from; and so do strangers. A trunk is known in the same way, but its audio often comes
-//! from another host. Once the call is answered, that one is treated like the host that a phone names, since
-//! phones behind another exchange may say where the sound goes; between our answer and the ACK it gets none.
+//! A digest-authenticated far end may name any media host in its SDP. Its password may be stolen, so a host that sends
+//! no RTP itself receives only a few seconds of it. A static device is identified only by its source address, which can
+//! be spoofed, so its media is restricted to its signalling host; the same applies to guests. A trunk is also
+//! identified by address, but its media often comes from another host. Once the call is answered, that host is treated
+//! like one named by a phone, since phones behind a remote PBX may control the media address. Between our answer and
+//! the ACK it receives no RTP.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
@@ -15,11 +15,11 @@ use strowger_model::site::Site;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FarEndTrust {
-    /// By a digest answer, to this request or to its registration.
+    /// Digest authentication of this request or of its registration.
     Digest,
-    /// By the source address of a trunk.
+    /// The source address of a trunk.
     Trunk,
-    /// By the source address of a fixed device.
+    /// The source address of a static device.
     Device,
     Nothing,
 }
@@ -27,9 +27,9 @@ pub enum FarEndTrust {
 /// Whether the far end has shown that it receives what we send to its address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReturnRoutability {
-    /// A caller whom we have not answered yet, or a trunk that has not answered us.
+    /// A caller that we have not answered yet, or a trunk that has not answered us.
     Early,
-    /// A caller whom we have answered, before the ACK.
+    /// An answered caller, before the ACK.
     Answered,
     /// The far end has acknowledged our answer, or answered our INVITE.
     Confirmed,
@@ -37,14 +37,13 @@ pub enum ReturnRoutability {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FarEnd {
-    /// The host that signals the leg.
+    /// The signalling host.
     pub host: IpAddr,
     pub proof: FarEndTrust,
-    /// Whether it has shown that it receives our messages.
     pub contact: ReturnRoutability,
-    /// It had answered, or was answered, before this node took the leg over.
+    /// The leg was already answered when this node took it over.
     pub goes_on: bool,
-    /// After a failover: a sequence number ahead of the RTP that it has received.
+    /// After a failover, the initial RTP sequence number: ahead of any that the far end has received.
     pub sequence_start: Option<u16>,
 }
 
@@ -97,7 +96,7 @@ impl FarEnd {
         match (self.proof, self.contact) {
             // The INVITE may be forged, and name a victim or an eavesdropper.
             (FarEndTrust::Trunk, ReturnRoutability::Answered) if elsewhere => AllowedHosts::Unconfirmed,
-            // Many trunks send nothing before the answer, and hear it ring for as long as that takes.
+            // Many trunks send no RTP before the answer, but must receive ringback for as long as it rings.
             (FarEndTrust::Trunk, ReturnRoutability::Early) => AllowedHosts::Described,
             (FarEndTrust::Digest | FarEndTrust::Trunk, _) if elsewhere => AllowedHosts::Claimed,
             (FarEndTrust::Digest | FarEndTrust::Trunk, _) => AllowedHosts::Described,
@@ -106,14 +105,12 @@ impl FarEnd {
         }
     }
 
-    /// True for a caller whose ACK must come soon: no ACK ever follows an INVITE with a forged
-    /// source.
+    /// True if the caller's ACK must arrive promptly: an INVITE with a spoofed source is never acknowledged.
     pub fn may_be_spoofed(&self) -> bool {
         self.proof != FarEndTrust::Digest
     }
 
-    /// True when early media may be offered. A caller who is sent none generates the ringing tone
-    /// locally.
+    /// True if early media may be offered. Without it, the caller generates ringback locally.
     pub fn allows_early_media(&self) -> bool {
         self.allowed_hosts(None) != AllowedHosts::Unconfirmed
     }

@@ -1,6 +1,5 @@
-//! The terms of a leg's sound, by the site and before the far end describes its own: the address
-//! that the far end is told, whether the sound is encrypted, and for a trunk its codecs and the way of its
-//! keys.
+//! A leg's media policy, derived from the site before the far end's SDP is known: the advertised address, encryption,
+//! and a trunk's codecs and DTMF mode.
 
 use std::net::IpAddr;
 
@@ -16,20 +15,21 @@ use crate::Shared;
 #[derive(Clone, Debug)]
 pub struct MediaPolicy {
     pub call: CallId,
-    /// The service address whose ports it has.
+    /// The service address on which the RTP ports are bound.
     pub address: IpAddr,
-    /// That address as the far end knows it.
+    /// That address as advertised to the far end.
     pub seen_as: IpAddr,
-    /// The codecs of the trunk, the preferred one first; empty without such a wish.
+    /// The trunk's codecs in order of preference; empty if none are configured.
     pub codecs: Vec<Codec>,
-    /// All that may be agreed without such a wish.
+    /// The codecs allowed if none are configured.
     pub usual: &'static [Codec],
     pub keys: TrunkDtmfMode,
     pub secure: EncryptionPolicy,
 }
 
 impl MediaPolicy {
-    /// The terms for a far end at `host`, which is reached over this trunk or is a phone. `address` is the leg's own.
+    /// The policy for a far end at `host`, which is on `trunk` or else is a phone. `address` is the leg's local
+    /// address.
     pub fn new(
         shared: &Shared,
         call: CallId,
@@ -57,14 +57,14 @@ impl MediaPolicy {
         NewLeg { key, call }
     }
 
-    /// The same terms with this wish of the site for encryption.
+    /// Sets the site's encryption policy.
     #[must_use]
     pub fn with_srtp(self, secure: EncryptionPolicy) -> Self {
         Self { secure, ..self }
     }
 
-    /// The codecs to offer, if the other party of the call has `liked`. G.722 and Opus are among them
-    /// only if that party has them too, or the trunk has nothing else.
+    /// The codecs to offer, given the other party's `peer_codecs`. G.722 and Opus are included only if that party
+    /// supports them too, or the trunk has nothing else.
     pub fn offer_codecs(&self, mut liked: Vec<Codec>) -> Vec<Codec> {
         if self.codecs.is_empty() {
             liked.retain(|codec| self.usual.contains(codec));
@@ -75,8 +75,7 @@ impl MediaPolicy {
         if fitting.is_empty() { self.codecs.clone() } else { fitting }
     }
 
-    /// The same for a session that goes on: those agreed `before` stay, even if the site has
-    /// changed.
+    /// The codecs for a re-offer: those already `negotiated` are retained, even if the site has changed.
     pub fn reoffer_codecs(&self, before: Vec<Codec>) -> Vec<Codec> {
         if self.codecs.is_empty() { merge_codecs(before, &Codec::G711) } else { merge_codecs(before, &self.codecs) }
     }
@@ -87,13 +86,13 @@ impl MediaPolicy {
     }
 }
 
-/// Codecs that may be agreed where the site names none. Phones may have any. A trunk has Opus only if
-/// the site names it, because few carriers take it.
+/// The codecs allowed if the site configures none. Phones may use any. Trunks use Opus only if it is configured,
+/// because few carriers support it.
 fn usual(is_trunk: bool) -> &'static [Codec] {
     if is_trunk { &Codec::UNNAMED } else { &Codec::ALL }
 }
 
-/// These codecs first, then the others of `more`.
+/// Appends the codecs from `more` that are not yet in `codecs`.
 pub fn merge_codecs(mut codecs: Vec<Codec>, more: &[Codec]) -> Vec<Codec> {
     for codec in more {
         if !codecs.contains(codec) {
@@ -103,7 +102,7 @@ pub fn merge_codecs(mut codecs: Vec<Codec>, more: &[Codec]) -> Vec<Codec> {
     codecs
 }
 
-/// True if the offer of a caller has a codec that the caller's trunk may have.
+/// True if the caller's offer includes a codec allowed on the caller's trunk.
 pub fn has_allowed_codec(site: &Site, from: &Caller, offer: &Offer) -> bool {
     let trunk = from.trunk.as_ref().and_then(|name| site.trunks.get(name));
     let wanted = match trunk {
@@ -133,12 +132,12 @@ mod tests {
             (&[], &[U, A], &[U, A], &[U, A]),
             (&[A, U], &[U, A], &[A, U], &[U, A]),
             (&[A], &[U], &[A], &[U, A]),
-            // G.722 comes only with a party that has it.
+            // G.722 is offered only if the other party supports it.
             (&[], &[W, A], &[W, A, U], &[W, A, U]),
             (&[W, A], &[A, U], &[A], &[A, U, W]),
             (&[A, W], &[W, U], &[A, W], &[W, U, A]),
             (&[W], &[U], &[W], &[U, W]),
-            // So does Opus, on a trunk only if the site names it.
+            // Likewise Opus, which a trunk must also have configured.
             (&[], &[O, U], &[U, A], &[O, U, A]),
             (&[O, A], &[O, U], &[O, A], &[O, U, A]),
             (&[O, A], &[W, U], &[A], &[W, U, O, A]),

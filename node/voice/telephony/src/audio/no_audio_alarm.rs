@@ -1,12 +1,13 @@
-//! An alarm when talk after talk has no sound in either direction, as when a firewall drops all RTP. Nobody is missed
-//! by somebody who is heard then, so that no single call looks wrong.
+//! Raises an alarm when consecutive calls have no audio in either direction, as when a firewall drops all RTP. One-way
+//! audio detection does not catch this, because no single call looks wrong.
 //!
-//! One such talk proves nothing: both phones may be muted, or a program tests the signalling alone. So several talks
-//! of phones at several hosts are needed, and no far end heard at the same node since. Every node looks at the calls of
-//! all nodes, because phones use the addresses of several; the one that leads tells.
+//! One such call proves nothing: both phones may be muted, or a test tool may be exercising only the signalling. The
+//! alarm therefore needs several calls from phones on several hosts, with no RTP received on the same node since.
+//! Phones use the addresses of several nodes, so every node tracks all calls in the cluster; the leader raises the
+//! alarm.
 //!
-//! The same for the carrier of a trunk, if only the house is heard in talk after talk. A single one is an alarm while it
-//! lasts; this one stays until the carrier is heard.
+//! A trunk gets the same alarm if consecutive calls have audio only from the internal party. A single such call raises
+//! the one-way audio alarm while it lasts; this alarm stays until the carrier sends audio.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::RangeInclusive;
@@ -25,43 +26,42 @@ use strowger_state::State;
 use super::quality;
 use crate::Shared;
 
-/// How often the calls are looked at. People soon hang up when they hear nothing.
+/// Short, because people hang up quickly when they hear nothing.
 const LOOK: Duration = Duration::from_secs(2);
-/// So many talks without sound raise the alarm.
+/// Silent calls needed to raise the alarm.
 const TALKS_MIN: usize = 3;
-/// Phones at so many hosts have to take part in them: programs that test the signalling run at one or two.
+/// Distinct phone hosts needed among those calls. Signalling test tools run on only one or two.
 const HOSTS_MIN: usize = 3;
-/// They have to lie within this time, ms.
+/// The calls must fall within this window.
 const WITHIN_MS: u64 = 600_000;
-/// The alarm ends this long after the last of them even if nobody is heard, ms.
+/// The alarm clears this long after the last silent call, even if no audio has been received.
 const STANDS_MS: u64 = 86_400_000;
-/// Talks that are remembered, the newest.
+/// Only this many of the most recent calls are tracked.
 const TALKS_MAX: usize = 64;
-/// A carrier that was missed for so long in a talk, ms, is missed alone: the other party would be missed by now too.
+/// After this long without audio from a carrier, silence from the other party would have been detected too.
 const MISSED_MS: u64 = 3_000;
-/// The key of the alarm about all talks.
+/// The key of the cluster-wide alarm.
 const KEY: &str = "talks";
 
-/// A talk in which neither far end was ever heard.
+/// A connected call in which neither far end ever sent audio.
 struct Talk {
     node: NodeId,
-    /// The hosts of its phones, as they have named them.
+    /// The Contact hosts of its phones.
     phones: Vec<String>,
-    /// When it was seen last.
     at: TimeMs,
 }
 
-/// The calls of all nodes at one moment.
+/// A snapshot of the calls on all nodes.
 #[derive(Default)]
 struct Seen {
     silent: BTreeMap<CallId, Talk>,
-    /// Nodes to which a far end has sent something in the last seconds.
+    /// Nodes that have received RTP in the last few seconds.
     heard: BTreeSet<NodeId>,
-    /// Talks over trunks, each with whether the carrier is heard. If it is not, the house is.
+    /// Connected trunk calls, each with whether the carrier sends audio. If it does not, the internal party does.
     over: Vec<(TrunkName, CallId, bool)>,
 }
 
-/// Talks over each trunk in which only the house was heard, since its carrier was heard last; with the time of each.
+/// Per trunk, the calls with no audio from the carrier since it last sent any, and when each was seen.
 #[derive(Default)]
 struct Carriers(BTreeMap<TrunkName, BTreeMap<CallId, TimeMs>>);
 
@@ -75,7 +75,7 @@ impl Carriers {
             }
         }
         for (name, ..) in over.iter().filter(|(.., is_heard)| *is_heard) {
-            // The name stays, so that the end of the alarm is told.
+            // Retain the entry, so that its alarm is cleared.
             self.0.entry(name.clone()).or_default().clear();
         }
         for talks in self.0.values_mut() {
@@ -100,7 +100,7 @@ impl Carriers {
     }
 }
 
-/// The talks without sound since somebody was heard at their node.
+/// Silent calls since their node last received audio.
 #[derive(Default)]
 struct Soundless {
     talks: BTreeMap<CallId, Talk>,
@@ -137,7 +137,7 @@ impl Soundless {
     }
 }
 
-/// The ports of the sound, in words.
+/// Describes the RTP port range for an alarm.
 fn named(ports: Option<RangeInclusive<u16>>) -> String {
     ports.map_or_else(
         || "the `[listen] rtp` ports".to_owned(),
@@ -145,7 +145,7 @@ fn named(ports: Option<RangeInclusive<u16>>) -> String {
     )
 }
 
-/// The trunk beyond which the far end of a leg is.
+/// The trunk that carries a leg, if any.
 fn trunk_of<'c>(call: &'c CallRow, leg: &'c LegRow) -> Option<&'c TrunkName> {
     match leg.transport_role() {
         LegRole::Trunk(name, _) => Some(name),
@@ -154,7 +154,6 @@ fn trunk_of<'c>(call: &'c CallRow, leg: &'c LegRow) -> Option<&'c TrunkName> {
     }
 }
 
-/// The host in a Contact.
 fn host(contact: &str) -> Option<String> {
     Uri::parse(contact).map(|uri| uri.host)
 }
@@ -184,7 +183,7 @@ fn look(state: &State, sounds: &HashMap<LegId, LiveQuality>) -> Seen {
                 unheard.push(leg);
             }
         }
-        // If the house is silent as well, a program may test the signalling.
+        // If the internal party is silent too, this may be a signalling test.
         let is_told = |is_heard: bool| is_heard || house && !is_quiet;
         let carriers = carriers.into_iter().filter(|(_, is_heard)| is_told(*is_heard));
         let over = carriers.map(|(name, is_heard)| (name.clone(), call.id, is_heard));
@@ -223,7 +222,7 @@ mod tests {
 
     const SECOND: u64 = 1_000;
 
-    /// A look that finds one silent talk of these phones at a node.
+    /// A snapshot with one silent call between these hosts on a node.
     fn silent(call: u64, node: u64, phones: [&str; 2], at: TimeMs) -> Seen {
         let talk = Talk { node: NodeId(node), phones: phones.map(str::to_owned).to_vec(), at };
         Seen { silent: [(CallId(call), talk)].into(), ..Seen::default() }
@@ -267,7 +266,7 @@ mod tests {
         let mut told = |call: u64, is_heard: bool| {
             let over = [(TrunkName::from("telco"), CallId(call), is_heard)];
             carriers.note(&over, TimeMs(call * 60 * SECOND));
-            // The call is over by now.
+            // The call has ended.
             carriers.note(&[], TimeMs(call * 61 * SECOND));
             carriers.tell(&conditions, "ports 20000 to 29999", true);
             conditions.list().into_iter().next().map(|one| one.what)

@@ -17,7 +17,8 @@ use crate::Shared;
 use crate::security::guests::GuestRejection;
 
 const ALARM_INTERVAL: Duration = Duration::from_secs(1);
-/// The alarm eases this many percentage points below a limit, because admission keeps the load hovering around it.
+/// The alarm clears this many percentage points below a limit, because admission control keeps the load hovering around
+/// it.
 const HYSTERESIS: u32 = 10;
 
 /// True if a new call that is not an emergency call must be refused.
@@ -44,7 +45,7 @@ pub(crate) fn restrict_codecs(
     Ok(terms)
 }
 
-/// Admits a caller who has offered these codecs, and is to hear a party with codec `other`, or else prompts.
+/// Admits a caller with the `offered` codecs, to be bridged to a party with codec `other`, or else to prompts.
 pub(crate) fn admit_answer(
     shared: &Shared,
     terms: &MediaPolicy,
@@ -93,7 +94,7 @@ pub async fn run(shared: Arc<Shared>) {
     }
 }
 
-/// The cheapest work that the alarm reports as refused.
+/// The cheapest workload that the alarm reports as refused.
 fn refused_at(load: u32, before: Option<MediaWorkload>) -> Option<MediaWorkload> {
     [MediaWorkload::Relay, MediaWorkload::Transcoding].into_iter().find(|work| {
         let margin = if before == Some(*work) { HYSTERESIS } else { 0 };

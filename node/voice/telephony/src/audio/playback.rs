@@ -1,4 +1,4 @@
-//! Prompts and music of the sites in force, and what the RTP engine reports.
+//! Playback of prompts and music, and dispatch of RTP engine events.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -31,7 +31,7 @@ pub fn tone_zone(shared: &Shared, leg: LegId) -> ToneZone {
     zone.unwrap_or_default()
 }
 
-/// An announcement as a leg hears it.
+/// Renders an announcement for a leg, with the failure tone if the call failed.
 pub fn announcement(shared: &Shared, leg: LegId, language: Language, what: Announcement) -> Arc<Clip> {
     let speech = system_prompt(shared, language, Phrase::Announcement(&what));
     let Announcement::CallFailed(failure) = what else {
@@ -40,7 +40,7 @@ pub fn announcement(shared: &Shared, leg: LegId, language: Language, what: Annou
     Arc::new(failure_tone::append(&speech, failure, tone_zone(shared, leg)))
 }
 
-/// A phrase as audio. English stands in for a prompt pack that was removed or has not reached this node yet.
+/// Renders a phrase. Falls back to English if the prompt pack was removed or has not reached this node yet.
 pub fn system_prompt(shared: &Shared, language: Language, phrase: Phrase<'_>) -> Arc<Clip> {
     let samples = match language {
         Language::En | Language::Zh => shared.speech.render_phrase(language, phrase),
@@ -63,9 +63,9 @@ pub async fn run(shared: Arc<Shared>) {
     let came = shared.sounds.blob_arrived();
     loop {
         shared.legs.wait_non_empty().await;
-        // Notified or not, check now.
+        // The timeout is only a polling fallback.
         let _ = tokio::time::timeout(MISSING_LOOK, came.notified()).await;
-        // Read the files before the table of legs is locked, on a thread that may block.
+        // Read the files on a blocking thread, before locking the leg table.
         let missing = shared.legs.missing_music();
         if missing.is_empty() {
             continue;
@@ -84,11 +84,11 @@ pub async fn run(shared: Arc<Shared>) {
     }
 }
 
-/// Passes the events of the RTP engine to the calls they concern, on a thread of its own.
+/// Dispatches RTP engine events to their calls on a dedicated thread.
 pub fn forward_media_events(shared: Arc<Shared>, events: EventReceiver) {
     let runtime = tokio::runtime::Handle::current();
     let run = move || {
-        // A key that goes on by signalling may need a new connection.
+        // Relaying a DTMF digit over SIP may open a connection, which needs the runtime.
         let _signalling = runtime.enter();
         while let Some(event) = events.recv() {
             if let Some(id) = leg_of(event.leg()) {
@@ -160,8 +160,8 @@ fn play_ended(shared: &Shared, id: LegId, token: PlayToken) {
     }
 }
 
-/// Tells a call that a key was pressed at a leg. False if the call has no actor. Key presses are not
-/// written to the daemon's log: they may be secrets.
+/// Reports a DTMF digit on a leg to its call. False if the call has no actor. Digits are never logged, since they may
+/// be secrets.
 pub fn report_dtmf(shared: &Shared, leg: LegId, key: DtmfDigit) -> bool {
     crate::streams::bot::send_dtmf(shared, leg, key);
     send_to_actor(shared, leg, LegEvent::Key(key))

@@ -1,11 +1,11 @@
-//! How calls sound: loss, jitter, round trip and score of each leg, and parties who are not heard.
+//! Audio quality monitoring: packet loss, jitter, round-trip time and MOS per leg, and one-way audio detection.
 //!
-//! The RTP engine counts packets in any case, and tells its counts every five seconds. Here they become
-//! figures for the records of calls, for the metrics, and for the other nodes, which show the calls of
-//! this one too. Nothing of that is committed before a leg ends.
+//! The RTP engine always counts packets, and reports its counters every five seconds. This module turns them into
+//! statistics for CDRs, metrics and the other nodes, which also display this node's calls. None of it is committed
+//! before a leg ends.
 //!
-//! If nothing comes from a far end for two seconds although the other party is to hear it, the call is
-//! marked, and sound in one direction only is an alarm. So are bad scores of all phones, or of a trunk.
+//! If a far end sends no RTP for two seconds while bridged to the other party, the call is flagged, and one-way audio
+//! raises an alarm. So does a poor MOS across all phones or on a trunk.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -34,73 +34,72 @@ use crate::Shared;
 use crate::failover::peer_relay::{self, PeerRelayMessage};
 use crate::legs::LegEntry;
 
-/// How often quiet legs are looked at, and new figures told to the other nodes.
+/// How often silent legs are checked and new statistics are sent to the other nodes.
 const LOOK: Duration = Duration::from_millis(200);
-/// A far end is missed when nothing has come from it for this long.
+/// A far end is flagged as silent after this long without RTP.
 const MISSED_AFTER: Duration = Duration::from_secs(2);
-/// The same for a far end that was missed before and spoke again by itself. Its phone may send nothing
-/// while nobody speaks.
+/// The timeout for a far end that has resumed after an earlier silence, since it may use silence suppression.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
-/// After this time it is certain that the other far end is not about to be missed as well.
+/// By this time the other far end would have been flagged too if it were also silent.
 const ONE_WAY_AFTER: Duration = Duration::from_millis(2_500);
-/// Alarms about single calls at once. A node may report only some alarms, and others matter more.
+/// Maximum concurrent per-call alarms. A node can report only a limited number of alarms, and others matter more.
 const ONE_WAY_TOLD: usize = 8;
-/// Packets that a far end gets in two seconds. If it reports none of so many, it hears nothing.
+/// Two seconds of packets. A far end that reports none of this many as received has no audio.
 const SENT_MIN: u32 = 100;
-/// Figures of another node count for this long. They are renewed every five seconds.
+/// How long a peer's statistics stay valid. They are refreshed every five seconds.
 const TOLD_FOR: Duration = Duration::from_secs(12);
-/// Legs in one message to another node: less than 64 kB.
+/// Legs per peer message: less than 64 kB.
 const LEGS_TOLD: usize = 128;
-/// Legs of other nodes whose figures are kept; more than all nodes together can have.
+/// Maximum remote legs whose statistics are cached; more than the cluster can carry.
 const ELSEWHERE_MAX: usize = 100_000;
 
-/// How often it is judged whether the phones or a trunk sound bad as a whole.
+/// How often the aggregate quality of the phones and of each trunk is evaluated.
 const JUDGE_EVERY: Duration = Duration::from_secs(60);
-/// Many people are dissatisfied below this score (ITU-T G.109), in hundredths.
+/// Many users are dissatisfied below this MOS (ITU-T G.109), in hundredths.
 const SCORE_BAD: u16 = 360;
 
-/// The kinds of far ends whose scores are counted apart.
+/// The kinds of far end that have separate MOS histograms.
 const KINDS: [&str; 2] = ["extension", "trunk"];
 
 #[derive(Debug, Default)]
 pub struct LegAudioMonitor {
     from: QualityAccumulator,
     to: QualityAccumulator,
-    /// Of the last five seconds; 0 if not known.
+    /// MOS over the last five seconds; 0 if unknown.
     score: u16,
-    /// The counts five seconds ago, and those at the last report of the far end.
+    /// The counters five seconds ago, and at the far end's last RTCP report.
     counted: LegStats,
     reported: LegStats,
     rtcp_sent: Option<RtcpReport>,
     rtcp_received: Option<RtcpReport>,
-    /// The only leg that the far end hears, and since when.
+    /// The single leg that this one is bridged to, and since when.
     partner: Option<(LegId, Instant)>,
-    /// Since when nothing has come from the far end.
+    /// When RTP from the far end stopped.
     quiet_since: Option<Instant>,
     has_spoken: bool,
-    /// It was missed and spoke again by itself.
+    /// RTP resumed after the leg was flagged as silent, which suggests silence suppression.
     makes_pauses: bool,
-    /// Since when its partner has missed it, and how long that was before.
+    /// The start of the current flagged silence, and the total of earlier ones.
     missed_since: Option<Instant>,
     missed: Duration,
-    /// The far end reports that nothing arrives there.
+    /// The far end's RTCP reports show that it receives no RTP.
     hears_nothing: bool,
-    /// The other nodes do not know these figures yet.
+    /// The statistics have changed since they were last sent to the other nodes.
     is_new: bool,
 }
 
 impl LegAudioMonitor {
-    /// The sound of a leg that another node had before.
+    /// The monitor for a leg taken over from another node.
     pub fn resumed() -> Self {
         Self { has_spoken: true, ..Self::default() }
     }
 
-    /// From now on the far end hears this.
+    /// Records what is played to the far end from now on.
     pub fn set_audio(&mut self, audio: &Audio, now: Instant) {
         let other = match audio {
             Audio::Bridge(other) => Some(*other),
             Audio::Mix(others) if others.len() == 1 => others.first().copied(),
-            // The tone is short, and the others are heard again behind it.
+            // The tone is short, and the mix resumes after it.
             Audio::Notice(..) => return,
             Audio::Mix(_)
             | Audio::Silence
@@ -126,12 +125,12 @@ impl LegAudioMonitor {
         }
     }
 
-    /// The leg with whose far end this one may be talking.
+    /// The leg that this one may be in conversation with.
     pub fn partner(&self) -> Option<LegId> {
         self.partner.map(|(leg, _)| leg)
     }
 
-    /// Takes in the counts of the engine. Returns what has come since the last ones.
+    /// Processes the engine's counters, and returns the receive statistics since the last call.
     fn measure(&mut self, stats: &LegStats) -> Option<QualityInterval> {
         let from = received(&self.counted, stats);
         self.counted = *stats;
@@ -155,7 +154,7 @@ impl LegAudioMonitor {
         from
     }
 
-    /// Passes over what was counted while fax took the place of sound.
+    /// Discards the counters for a period of fax transmission.
     fn pass_over(&mut self, stats: &LegStats) {
         (self.counted, self.reported) = (*stats, *stats);
         self.hears_nothing = false;
@@ -173,7 +172,7 @@ impl LegAudioMonitor {
         self.has_spoken = true;
     }
 
-    /// True if it has to be judged from time to time.
+    /// True if the leg needs periodic checks.
     pub fn needs_check(&self) -> bool {
         self.is_quiet() || self.missed_since.is_some() || self.hears_nothing
     }
@@ -182,22 +181,23 @@ impl LegAudioMonitor {
         self.quiet_since.is_some()
     }
 
-    /// True while the far end reports that nothing arrives there.
+    /// True while the far end's RTCP reports show that it receives no RTP.
     pub fn reports_no_audio(&self) -> bool {
         self.hears_nothing
     }
 
-    /// True if the far end has been missed for so long that this is no mere coincidence.
+    /// True if the far end has been silent for long enough to rule out a timing coincidence.
     pub fn is_no_audio_confirmed(&self, now: Instant) -> bool {
         let missed = self.missed_since;
         missed.is_some_and(|since| now.saturating_duration_since(since) >= ONE_WAY_AFTER)
     }
 
-    /// Notes whether the partner misses the far end. `talk` says whether the two talk with each other.
+    /// Flags the far end as silent if its RTP has stopped for too long. `is_connected` says whether it is in
+    /// conversation with its partner.
     pub fn check_no_audio(&mut self, talk: bool, now: Instant) {
         if !talk {
             self.is_missed_no_more(now);
-            // It may be silent until the talk begins.
+            // Silence before the conversation starts does not count.
             self.partner = self.partner.map(|(leg, _)| (leg, now));
             return;
         }
@@ -220,7 +220,7 @@ impl LegAudioMonitor {
         }
     }
 
-    /// The whole leg up to now; `None` if nothing was measured.
+    /// Cumulative quality of the leg; `None` if nothing was measured.
     pub fn quality(&self, now: Instant) -> Option<LegQuality> {
         let missed = self.missed_since;
         let missed = missed.map_or(Duration::ZERO, |since| now.saturating_duration_since(since));
@@ -237,7 +237,7 @@ impl LegAudioMonitor {
         (quality != LegQuality::default()).then_some(quality)
     }
 
-    /// The leg as it sounds now; `None` if nothing is known.
+    /// The leg's current quality; `None` if nothing was measured.
     pub fn live_quality(&self, now: Instant) -> Option<LiveQuality> {
         let so_far = self.quality(now)?;
         Some(LiveQuality {
@@ -250,7 +250,7 @@ impl LegAudioMonitor {
         })
     }
 
-    /// The same, once for each change.
+    /// Like `live_quality`, but only if it has changed since the last call.
     pub fn take_update(&mut self, now: Instant) -> Option<LiveQuality> {
         let is_new = std::mem::take(&mut self.is_new);
         is_new.then(|| self.live_quality(now)).flatten()
@@ -261,7 +261,7 @@ fn narrow(count: u64) -> u32 {
     u32::try_from(count).unwrap_or(u32::MAX)
 }
 
-/// The sound that has come from a far end between two counts; `None` if none has.
+/// Receive statistics between two counter samples; `None` if no packets arrived.
 fn received(before: &LegStats, now: &LegStats) -> Option<QualityInterval> {
     let arrived = now.packets_received.saturating_sub(before.packets_received);
     let lost = now.packets_lost.saturating_sub(before.packets_lost);
@@ -273,7 +273,7 @@ fn received(before: &LegStats, now: &LegStats) -> Option<QualityInterval> {
     })
 }
 
-/// The sound that has arrived at a far end between two of its reports; `None` before the second one.
+/// The far end's receive statistics between two of its RTCP reports; `None` before the second report.
 fn delivered(before: &LegStats, now: &LegStats) -> Option<QualityInterval> {
     let passed = i64::from(now.remote_highest) - i64::from(before.remote_highest);
     let sent = narrow(now.sent_when_reported.saturating_sub(before.sent_when_reported));
@@ -282,13 +282,13 @@ fn delivered(before: &LegStats, now: &LegStats) -> Option<QualityInterval> {
         _ if before.remote_reports == 0 => return None,
         Ok(0) if sent >= SENT_MIN => (sent, sent),
         Ok(packets) if packets > 0 => (packets, lost.min(packets)),
-        // Nothing was sent, or the far end counts anew.
+        // Nothing was sent, or the far end reset its counters.
         Ok(_) | Err(_) => return None,
     };
     Some(QualityInterval { packets, lost, jitter_us: now.remote_jitter_us, round_trip_us: now.round_trip_us })
 }
 
-/// The sound of a leg, as its node tells it to the others.
+/// A leg's quality, as its node reports it to the others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename = "ToldSound")]
 pub struct PeerQualityReport {
@@ -299,13 +299,13 @@ pub struct PeerQualityReport {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OneWayAudio {
     pub call: CallId,
-    /// The leg from which nothing comes; `None` if the sound is lost on its way to the other one.
+    /// The leg that sends no RTP; `None` if the audio is lost on its way to the other leg.
     pub silent: Option<LegId>,
-    /// The leg whose far end hears nothing.
+    /// The leg whose far end receives no audio.
     pub deaf: LegId,
 }
 
-/// The sound of calls, beside that of single legs of this node: sums, and the legs of other nodes.
+/// Aggregate audio quality on this node, and the quality of legs on other nodes.
 #[derive(Default)]
 pub struct AudioQualityTracker {
     counts: Mutex<Counts>,
@@ -314,10 +314,10 @@ pub struct AudioQualityTracker {
 
 #[derive(Default)]
 struct Counts {
-    /// Since the start, by kind of far end.
+    /// Since startup, by kind of far end.
     scores: [MosHistogram; KINDS.len()],
     one_way: usize,
-    /// The current minute of each trunk, and under `None` of all phones, with its legs.
+    /// The current minute's legs and sample for each trunk, and under `None` for all phones.
     minute: BTreeMap<Option<TenantKey<TrunkName>>, (BTreeSet<LegId>, QualitySample)>,
     has_phone_alarm: bool,
 }
@@ -338,7 +338,7 @@ impl AudioQualityTracker {
         sample.poor += u32::from(score < SCORE_BAD);
     }
 
-    /// Scores since the start, by kind of far end.
+    /// MOS histograms since startup, by kind of far end.
     pub fn scores(&self) -> [(&'static str, MosHistogram); KINDS.len()] {
         let scores = self.counts.lock().scores;
         std::array::from_fn(|kind| (KINDS[kind], scores[kind]))
@@ -348,7 +348,8 @@ impl AudioQualityTracker {
         u64::try_from(self.counts.lock().one_way).unwrap_or(u64::MAX)
     }
 
-    /// Ends a minute: judges the phones of this node, and returns the samples for the trunk actors.
+    /// Closes the current minute: updates the alarm for this node's phones, and returns the samples for the trunk
+    /// actors.
     fn judge(&self, conditions: &NodeAlarms) -> Vec<(TenantKey<TrunkName>, QualitySample)> {
         let mut counts = self.counts.lock();
         let minute = std::mem::take(&mut counts.minute);
@@ -411,12 +412,12 @@ pub fn on_leg_stats(shared: &Shared, leg: LegId, stats: &LegStats) {
         let call = state.calls.get(&call);
         call.and_then(|call| State::trunk_of(call, call.leg(leg)?))
     };
-    // The fixed device of an agent has a trunk without a name.
+    // An agent's static device has an unnamed trunk.
     let trunk = trunk.filter(|(_, name)| !name.as_str().is_empty());
     shared.quality.count(trunk, leg, &stretch);
 }
 
-/// Finds parties who are not heard, and tells operators and the other nodes, for ever.
+/// Detects one-way audio, updates the alarms, and sends quality reports to the other nodes.
 pub async fn run(shared: Arc<Shared>) {
     let mut every = beat::aligned_interval(LOOK);
     let mut told = BTreeSet::new();
@@ -441,7 +442,7 @@ pub async fn run(shared: Arc<Shared>) {
     }
 }
 
-/// Raises an alarm for each talk with sound in one direction only, and ends those that are over.
+/// Raises an alarm for each call with one-way audio, and clears those that have recovered or ended.
 fn alarm(shared: &Shared, one_way: &[OneWayAudio], told: &mut BTreeSet<CallId>) {
     let conditions = &shared.conditions;
     told.retain(|call| {
@@ -473,7 +474,7 @@ fn in_words(state: &State, one: &OneWayAudio) -> Option<String> {
     let name = |leg: LegId| {
         let leg = call.leg(leg)?;
         let mut party = party(&call.from.number, &leg.role);
-        // People know an agent by name and extension, and not by id.
+        // Operators know an agent by name and extension, not by ID.
         if matches!(leg.role, LegRole::Agent(_)) {
             let end = state.endpoint_at(call, leg);
             match (end.name.as_str(), end.number.as_str()) {
@@ -491,7 +492,6 @@ fn in_words(state: &State, one: &OneWayAudio) -> Option<String> {
     })
 }
 
-/// Tells the other nodes how legs sound.
 fn tell(shared: &Shared, legs: &[PeerQualityReport]) {
     if legs.is_empty() {
         return;

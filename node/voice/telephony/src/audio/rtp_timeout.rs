@@ -1,29 +1,27 @@
 //! RTP timeout.
 //!
-//! Asks far ends that send no audio whether they are still there. A phone that loses its power
-//! or network sends no BYE, and without a session timer (RFC 4028) nothing else would end its
-//! call: the other party would talk to nobody, and the extension or agent would stay busy.
+//! Probes far ends that send no RTP to check that they are still alive. A phone that loses power or network sends no
+//! BYE, and without a session timer (RFC 4028) nothing else would end its call: the other party would be left on a dead
+//! line, and the extension or agent would stay busy.
 //!
-//! Silence alone ends nothing: a phone may be muted, on hold, or send nothing while nobody
-//! speaks. A far end is gone only if it neither sends audio nor answers a request in its
-//! dialog.
+//! Silence alone never ends a call: a phone may be muted, on hold, or using silence suppression. A far end is
+//! considered dead only if it neither sends RTP nor responds to an in-dialog request.
 //!
-//! A phone whose program has crashed and started again knows nothing of its call, but answers
-//! OPTIONS all the same (RFC 5057). So a silent far end that answers is asked by a re-INVITE as
-//! well: it can accept that only if it knows the call, and answers 481 otherwise. The next one
-//! follows after some minutes, or when a phone of the extension registers as if it had restarted.
+//! A phone that has crashed and restarted has lost its dialog, but still answers OPTIONS (RFC 5057). A silent far end
+//! that responds is therefore also probed with a re-INVITE, which it accepts only if it knows the dialog and otherwise
+//! rejects with 481. That repeats every few minutes, or when a phone of the extension registers as if it had restarted.
 //!
-//! A far end that has not been heard in a call is asked in the same way if it has said what it takes, as
-//! phones do: any answer will do, also that it does not know OPTIONS. Others may be machines that follow a
-//! script, and end their call when a question comes. If such a far end has called us, it gets our answer
-//! once more, which it acknowledges if it is there; only if it does not, a question follows. If we have called it,
-//! nothing can be sent that it expects, and it is left alone for some minutes.
+//! A far end that has never sent RTP is probed the same way if it has advertised its supported methods, as phones do.
+//! Any response counts, even one that rejects OPTIONS. Other far ends may be scripted UAs that abort the call on an
+//! unexpected request. If such a far end is the caller, we retransmit our 200 OK, which it acknowledges if it is alive,
+//! and send a probe only if it does not. If it is the callee, there is nothing it expects that we could send, so it is
+//! not probed for a few minutes.
 //!
-//! A fax machine sends nothing while it receives a page. It is asked whether it is there, but an offer
-//! could disturb the page.
+//! A fax machine sends nothing while it receives a page. It is probed with OPTIONS only, because an offer could disrupt
+//! the page.
 //!
-//! While no majority of the nodes runs, nobody records who hangs up. So the far ends of calls that
-//! are taken up right after such an outage are asked at once when no audio comes from them.
+//! Hangups are not recorded while there is no quorum, so calls resumed right after such an outage are probed
+//! immediately if they send no RTP.
 
 use std::cell::Cell;
 use std::collections::HashMap;
@@ -43,46 +41,44 @@ use super::playback::leg_key;
 use crate::registrar::bindings;
 use crate::{Shared, legs};
 
-/// A far end that has never sent audio, and has not said what it takes, is asked only after this time: it
-/// may be a machine that follows a script, and does not expect the request.
+/// Delay before probing a far end that has never sent RTP or advertised its methods: it may be a scripted UA that does
+/// not expect the request.
 const NEVER_HEARD_MAX: Duration = Duration::from_secs(300);
-/// If such a far end has called us, it gets our answer again and again for this long. Then it is asked.
+/// If such a far end is the caller, our 200 OK is retransmitted for this long before it is probed.
 const REMINDED_FOR: Duration = Duration::from_secs(5);
-/// How often a far end that stays silent is asked whether it is there.
+/// How often a silent far end is probed with OPTIONS.
 const ASK_EVERY: Duration = Duration::from_secs(10);
-/// A far end to which no connection leads is asked again after this time: it may connect anew.
+/// Retry delay if there is no connection to the far end, which may reconnect.
 const ASK_AGAIN: Duration = Duration::from_secs(2);
-/// How often a far end that stays silent is asked whether it knows the call. A phone may show its
-/// user that a re-INVITE came.
+/// How often a silent far end is probed with a re-INVITE, which a phone may show to its user.
 const OFFER_EVERY: Duration = crate::limits::QUESTION_EVERY;
-/// A far end that has not answered for this long is gone. SIP repeats the request five times
-/// within it. The engine reports silence after 10 s, so the other party is told within half a
-/// minute.
+/// A far end that does not respond within this time is dead. SIP retransmits the request five times in it. The engine
+/// reports silence after 10 s, so the other party is released within half a minute.
 const ANSWER_MAX: Duration = Duration::from_secs(12);
 /// How often the silent legs are checked.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// The shortest time without a majority that counts as an outage. A node that dies is replaced
-/// sooner, and phones repeat their BYE for much longer.
+/// The shortest loss of quorum that counts as an outage. A failover is quicker, and phones retransmit their BYE for
+/// much longer.
 const OUTAGE_MIN: Duration = Duration::from_secs(5);
-/// How long after an outage calls may still be taken up that it concerned: the last ones follow when
-/// the nodes that did not come back are declared dead.
+/// How long after an outage the affected calls may still be resumed. The last ones follow when the nodes that did not
+/// return are declared dead.
 const AFTER_OUTAGE: Duration = Duration::from_secs(20);
 
-/// Legs that were expected to send audio and did not, or that need not send any.
+/// Tracks legs that have stopped sending RTP, or are not expected to send any.
 #[derive(Default)]
 pub struct RtpTimeouts {
     legs: Mutex<HashMap<LegId, Since>>,
     majority: Mutex<Majority>,
 }
 
-/// Since when this node can take part in decisions.
+/// Tracks losses of quorum.
 #[derive(Debug, Default)]
 struct Majority {
     is_there: bool,
-    /// When it was lost; `None` until this process has had one.
+    /// When quorum was last lost; `None` until this process has had one.
     lost_at: Option<Instant>,
-    /// When the last outage was over. The time before the process began counts as one.
+    /// When the last outage ended. The time before process start counts as an outage.
     outage_over_at: Option<Instant>,
 }
 
@@ -106,63 +102,61 @@ impl Majority {
 }
 
 struct Since {
-    /// The number of packets received from it by then.
+    /// Packets received when the leg fell silent.
     packets: u64,
-    /// When it is asked next whether it is there.
+    /// When the next OPTIONS probe is due.
     ask_at: Instant,
-    /// When it was asked; `None` once it has answered.
+    /// When the outstanding probe was first sent; `None` once it is answered.
     asked_at: Option<Instant>,
-    /// When it is asked next whether it knows the call.
+    /// When the next re-INVITE probe is due.
     offer_at: Instant,
-    /// Our answer is repeated to it before it is asked.
+    /// Retransmit our 200 OK before resorting to OPTIONS.
     acknowledges: bool,
-    /// Since when that is done, and no ACK has come.
+    /// When the unacknowledged retransmissions started.
     reminded_at: Option<Instant>,
-    /// The Call-IDs of the registrations of its extension; `None` before they were read.
+    /// The Call-IDs of the extension's registrations; `None` until first read.
     call_ids: Option<Vec<String>>,
 }
 
-/// The audio of a far end, as far as the engine says.
+/// A leg's receive counter, as reported by the engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Heard {
-    /// So many packets.
     Packets(u64),
-    /// The engine is too busy to say.
+    /// The engine is too busy to respond.
     Unknown,
     Over,
 }
 
-/// Whether a far end may be asked at any time.
+/// Determines how a far end can safely be probed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Manner {
-    /// It has talked, or has said what it takes.
+    /// Has sent RTP, or advertised its supported methods.
     Phone,
-    /// It may follow a script. It has called us, and our answer can be repeated to it.
+    /// A possibly scripted caller, to which our 200 OK can be retransmitted.
     Caller,
-    /// It may follow a script.
+    /// Possibly a scripted UA.
     Unknown,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Due {
-    /// Repeat our answer.
+    /// Retransmit our 200 OK.
     Remind,
-    /// Ask whether it is there.
+    /// Check that the far end is alive.
     Ask,
-    /// Ask whether it knows the call.
+    /// Check that it still knows the dialog.
     Offer,
-    /// It has not answered: it is gone.
+    /// The probe timed out, so end the leg.
     GiveUp,
 }
 
 impl Since {
-    /// A far end that is asked whether it is there at `ask_at`, and whether it knows the call at
-    /// `offer_at` or as soon as it has answered.
+    /// Schedules OPTIONS at `options_at`, and a re-INVITE at `reinvite_at` or as soon as the OPTIONS is answered.
     fn new(packets: u64, ask_at: Instant, offer_at: Instant) -> Self {
         Self { packets, ask_at, asked_at: None, offer_at, acknowledges: false, reminded_at: None, call_ids: None }
     }
 
-    /// The same for a far end of this manner that is silent from now on.
+    /// The schedule for a far end of this kind that has just fallen silent.
     fn of(packets: u64, manner: Manner, now: Instant) -> Self {
         let (ask_at, offer_at) = match manner {
             Manner::Phone => (now, now),
@@ -182,7 +176,7 @@ impl Since {
         }
     }
 
-    /// True if an ACK for our answer may still come.
+    /// True if an ACK for our 200 OK may still arrive.
     fn may_acknowledge(&self, now: Instant) -> bool {
         let is_over = |at| now.saturating_duration_since(at) >= REMINDED_FOR;
         self.acknowledges && !self.reminded_at.is_some_and(is_over)
@@ -190,7 +184,7 @@ impl Since {
 }
 
 impl Manner {
-    /// The manner of a far end that has sent so many packets.
+    /// Classifies a far end that has sent `packets` packets.
     fn of(shared: &Shared, leg: LegId, packets: u64) -> Self {
         let sip = shared.legs.sip_leg(leg);
         let is = |what: fn(&Leg) -> bool| sip.as_ref().is_some_and(what);
@@ -209,32 +203,31 @@ impl RtpTimeouts {
         self.majority.lock().note(there, now);
     }
 
-    /// True when a call taken up now may have ended during an outage.
+    /// True if a call resumed now may have ended during an outage.
     pub fn is_after_outage(&self, now: Instant) -> bool {
         self.majority.lock().is_after_outage(now)
     }
 
-    /// From now on a leg counts as silent.
+    /// Starts tracking a leg that has fallen silent.
     fn begins(&self, leg: LegId, (packets, manner): (u64, Manner), now: Instant) {
         self.note(leg, Since::of(packets, manner, now));
     }
 
-    /// The far end of a leg has put us on hold, only listens, or has fax. It knew the call when it said
-    /// so.
+    /// Starts tracking a leg that is on hold, receive-only or in a fax session. It knew the dialog when it negotiated
+    /// that, so the re-INVITE is deferred.
     fn holds(&self, leg: LegId, (packets, manner): (u64, Manner), now: Instant) {
         let since = Since { offer_at: now + OFFER_EVERY, ..Since::of(packets, manner, now) };
         self.note(leg, since);
     }
 
-    /// A leg was taken up, and no audio comes from its far end: it is asked at once. Unless it need not
-    /// send any, it is then asked whether it knows the call.
+    /// A resumed leg sends no RTP, so probe it immediately. A re-INVITE follows unless it is allowed to be silent.
     pub fn on_resumed(&self, leg: LegId, may_be_silent: bool, now: Instant) {
         let offer_at = if may_be_silent { now + OFFER_EVERY } else { now };
         let since = Since::new(0, now, offer_at);
         self.legs.lock().insert(leg, since);
     }
 
-    /// The same for a far end that may not expect a question.
+    /// Like `on_resumed`, for a far end that may not expect a probe.
     pub fn on_resumed_without_probe(&self, leg: LegId, now: Instant) {
         let ask_at = now + NEVER_HEARD_MAX;
         let since = Since::new(0, ask_at, ask_at);
@@ -243,7 +236,7 @@ impl RtpTimeouts {
 
     fn note(&self, leg: LegId, since: Since) {
         let mut legs = self.legs.lock();
-        // A far end that has spoken since it was noted last has to answer anew.
+        // Restart the schedule only if the far end has sent RTP since it was last tracked.
         let known = legs.get(&leg).map(|known| known.packets);
         if known != Some(since.packets) {
             legs.insert(leg, since);
@@ -255,12 +248,12 @@ impl RtpTimeouts {
             && since.asked_at.take().is_some()
         {
             since.ask_at = now + ASK_EVERY;
-            // It expects questions.
+            // It accepts OPTIONS.
             since.acknowledges = false;
         }
     }
 
-    /// A far end has acknowledged our answer once more: it is there, and need not be asked.
+    /// The far end acknowledged our retransmitted 200 OK, so it is alive and needs no OPTIONS.
     pub fn on_repeated_ack(&self, leg: LegId, now: Instant) {
         if let Some(since) = self.legs.lock().get_mut(&leg) {
             (since.asked_at, since.reminded_at) = (None, None);
@@ -268,8 +261,8 @@ impl RtpTimeouts {
         }
     }
 
-    /// A far end has answered our question, but as if it did not know the call. Some phones do that with
-    /// every OPTIONS, so it is asked by a re-INVITE at once.
+    /// The far end responded as if it did not know the dialog. Some phones do that for every OPTIONS, so confirm with a
+    /// re-INVITE immediately.
     pub fn on_probe_rejected(&self, leg: LegId, now: Instant) {
         self.on_probe_answered(leg, now);
         if let Some(since) = self.legs.lock().get_mut(&leg) {
@@ -277,20 +270,23 @@ impl RtpTimeouts {
         }
     }
 
-    /// Our question did not reach the far end, which `may_return`: then it has all the time for that.
+    /// The probe could not be delivered. If the far end `may_reconnect`, the probe timeout is cancelled to give it
+    /// time.
     pub fn on_probe_failed(&self, leg: LegId, may_return: bool, now: Instant) {
         if let Some(since) = self.legs.lock().get_mut(&leg)
             && since.asked_at.is_some()
         {
             since.ask_at = now + ASK_AGAIN;
             if may_return {
+                // The re-INVITE is deferred too, since it needs the connection and is due once no OPTIONS is
+                // outstanding.
                 since.asked_at = None;
                 since.offer_at = since.offer_at.max(now + OFFER_EVERY);
             }
         }
     }
 
-    /// This node may send nothing now. So no answer is missing, and all are asked later.
+    /// This node may not send without a lease, so cancel the probe timeouts and probe again later.
     fn wait_for_lease(&self, now: Instant) {
         for since in self.legs.lock().values_mut() {
             since.reminded_at = None;
@@ -300,8 +296,8 @@ impl RtpTimeouts {
         }
     }
 
-    /// The extension of a silent leg is registered under these Call-IDs. A new one says that a
-    /// phone has started: the far end is asked at once whether it knows the call.
+    /// Records the registration Call-IDs of a silent leg's extension. A new one means that a phone has restarted, which
+    /// triggers an immediate re-INVITE.
     fn note_call_ids(&self, leg: LegId, call_ids: &[&str], now: Instant) {
         let mut legs = self.legs.lock();
         let Some(since) = legs.get_mut(&leg) else {
@@ -309,6 +305,7 @@ impl RtpTimeouts {
         };
         let is_new = since.call_ids.as_ref().map(|known| {
             let is_known = |call_id: &&str| known.iter().any(|one| one == call_id);
+            // Only a new Call-ID counts: one that disappears is just another phone unregistering.
             !call_ids.iter().all(is_known)
         });
         if is_new == Some(true) {
@@ -319,13 +316,14 @@ impl RtpTimeouts {
         }
     }
 
-    /// The steps that are due now. Legs that have sent something meanwhile or have ended are removed.
+    /// The actions that are due now. Legs that have since sent RTP or ended are removed.
     fn due(&self, now: Instant, heard: impl Fn(LegId) -> Heard) -> Vec<(LegId, Due)> {
         let late: Vec<LegId> = {
             let silent = self.legs.lock();
             let late = silent.iter().filter(|(_, since)| since.due(now).is_some());
             late.map(|(leg, _)| *leg).collect()
         };
+        // The table is unlocked meanwhile, because each engine query blocks for a worker cycle.
         let heard: HashMap<LegId, Heard> = late.into_iter().map(|leg| (leg, heard(leg))).collect();
         let mut steps = Vec::new();
         self.legs.lock().retain(|leg, since| {
@@ -335,9 +333,9 @@ impl RtpTimeouts {
             if !matches!(heard, Heard::Unknown) && *heard != Heard::Packets(since.packets) {
                 return false;
             }
-            // Without a due step it has answered just now.
+            // No action is due if it has just responded.
             let due = since.due(now);
-            // It may have sent audio: nobody is given up before the engine has said so.
+            // It may have sent RTP, so never give up without the engine's confirmation.
             let due = due.filter(|due| *due != Due::GiveUp || *heard != Heard::Unknown);
             let Some(due) = due else {
                 return true;
@@ -348,6 +346,8 @@ impl RtpTimeouts {
                     since.reminded_at.get_or_insert(now);
                 }
                 Due::Ask => {
+                    // The timeout runs from the first attempt, or retries over a broken connection would postpone it
+                    // forever.
                     since.asked_at.get_or_insert(now);
                     since.ask_at = now + ANSWER_MAX;
                 }
@@ -371,8 +371,8 @@ pub fn on_rtp_stopped(shared: &Shared, leg: LegId, packets: u64) {
     }
 }
 
-/// Asks the far ends of silent legs, for ever. A far end that does not know the call, or does
-/// not answer at all, has left it (RFC 3261 §12.2.1.2).
+/// Probes the far ends of silent legs. One that does not know the dialog, or does not respond at all, has left the call
+/// (RFC 3261 §12.2.1.2).
 pub async fn run(shared: Arc<Shared>) {
     let mut every = beat::aligned_interval(LOOK);
     loop {
@@ -383,7 +383,7 @@ pub async fn run(shared: Arc<Shared>) {
             continue;
         }
         let own = Arc::clone(&shared);
-        // The engine is asked about each leg, and each answer takes a round of its workers.
+        // Blocking: the engine is queried per leg, and each query takes one cycle of its workers.
         let Ok(due) = task::spawn_blocking(move || look(&own)).await else {
             continue;
         };
@@ -405,7 +405,7 @@ pub async fn run(shared: Arc<Shared>) {
 }
 
 fn look(shared: &Shared) -> Vec<(LegId, Due)> {
-    // An engine that was too busy once is not waited for again in this round: there may be many legs.
+    // Once the engine is overloaded, skip it for the rest of this round, since there may be many legs.
     let is_busy = Cell::new(false);
     let heard = |leg| {
         if is_busy.get() {
@@ -421,7 +421,7 @@ fn look(shared: &Shared) -> Vec<(LegId, Due)> {
         }
     };
     for leg in shared.legs.rtp_exempt_legs() {
-        // Such a far end may send nothing, and the engine does not always report that as silence.
+        // An exempt far end may send nothing, and the engine does not always report that as silence.
         let is_noted = shared.silent.legs.lock().contains_key(&leg);
         if !is_noted && let Heard::Packets(packets) = heard(leg) {
             let known = (packets, Manner::of(shared, leg, packets));
@@ -432,7 +432,7 @@ fn look(shared: &Shared) -> Vec<(LegId, Due)> {
     shared.silent.due(Instant::now(), heard)
 }
 
-/// Reads under which Call-IDs the phones of silent legs are registered.
+/// Detects phone restarts from the registration Call-IDs of silent legs.
 fn look_for_restarts(shared: &Shared) {
     let legs: Vec<LegId> = shared.silent.legs.lock().keys().copied().collect();
     for leg in legs {
@@ -449,7 +449,7 @@ fn look_for_restarts(shared: &Shared) {
 mod tests {
     use super::*;
 
-    /// A far end that has sent a hundred packets.
+    /// A phone that has sent 100 packets.
     const TALKED: (u64, Manner) = (100, Manner::Phone);
 
     #[test]
@@ -514,7 +514,7 @@ mod tests {
 
     #[test]
     fn far_end_without_answer_is_given_up_within_half_a_minute() {
-        // Over TCP it is asked again and again; over UDP, SIP repeats the question.
+        // Over TCP the probe is retried; over UDP, SIP retransmits it.
         for has_connection in [true, false] {
             let silent = RtpTimeouts::default();
             let (gone, began) = (LegId(1), Instant::now());
@@ -558,7 +558,7 @@ mod tests {
         let mut steps = Vec::new();
         let over = (0..).map(|second: u32| LOOK * second).find(|after| {
             let due = silent.due(began + *after, |_| Heard::Packets(0));
-            // It dies in the second minute.
+            // The caller crashes after one minute.
             if due == [(caller, Due::Remind)] && *after < Duration::from_secs(60) {
                 last = began + *after;
                 silent.on_repeated_ack(caller, last);
@@ -622,7 +622,7 @@ mod tests {
         assert_eq!(silent.due(at(6), |_| Heard::Packets(0)), [(LegId(1), Due::Ask)]);
         assert_eq!(silent.due(at(18), |_| Heard::Packets(0)), [(LegId(1), Due::GiveUp)]);
         assert!(!silent.is_after_outage(at(30)));
-        // Another leader is no outage; ten seconds without any are one.
+        // A leader change is not an outage; ten seconds without a leader is.
         for (lost, back, felt) in [(40, 41, false), (50, 60, true)] {
             silent.set_quorum(false, at(lost));
             silent.set_quorum(true, at(back));

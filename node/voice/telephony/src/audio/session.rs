@@ -1,10 +1,10 @@
-//! SDP offers and answers, and the RTP of one leg.
+//! SDP offer/answer and the RTP session of one leg.
 //!
-//! Both legs of a call negotiate with us (RFC 3264) and see only our addresses. The far leg is
-//! offered the caller's codecs in the caller's order. The caller is answered behind it, and gets
-//! G.722 or Opus only if the far leg has agreed on it. So a bridge rarely needs to transcode.
+//! Both legs of a call negotiate with us (RFC 3264) and see only our addresses. The callee is offered the caller's
+//! codecs in the caller's order. The caller is answered afterwards, and gets G.722 or Opus only if the callee accepted
+//! it, so a bridge rarely needs to transcode.
 //!
-//! Fax (ITU-T T.38) may take the place of sound, on terms that the two far ends agree on.
+//! Fax (ITU-T T.38) may replace the audio, with parameters negotiated between the two far ends.
 
 pub(crate) mod modem;
 #[cfg(test)]
@@ -28,16 +28,15 @@ use super::srtp_policy;
 pub struct Offer {
     /// The SDP; `None` when the INVITE has none and we make the offer.
     pub sdp: Option<String>,
-    /// The codecs that we support too, in the caller's order; without an offer, those that every
-    /// phone has.
+    /// The offered codecs that we support, in the caller's order; G.711 if there is no offer.
     pub codecs: Vec<Codec>,
 }
 
 impl Offer {
-    /// Reads an offer. Refuses one that we could never answer.
+    /// Parses an offer, and rejects one that we could never answer.
     ///
     /// # Errors
-    /// [`NegotiateError`] if it is malformed, or has neither T.38 nor a codec that we support.
+    /// [`NegotiateError`] if it is malformed, or has neither T.38 nor a supported codec.
     pub fn parse(text: Option<&str>) -> Result<Self, NegotiateError> {
         let Some(text) = text else {
             return Ok(Self { sdp: None, codecs: Codec::G711.to_vec() });
@@ -53,14 +52,14 @@ impl Offer {
     }
 }
 
-/// The codecs of an SDP that we support too, in its order.
+/// The codecs in an SDP that we support, in its order.
 fn shared_codecs(audio: &sdp::Media) -> Vec<Codec> {
     let codecs: Vec<Codec> = audio.payloads.iter().filter_map(sdp::codec_of).collect();
-    // Phones may name Opus several times, with other parameters each time.
+    // Phones may list Opus several times with different parameters.
     media_policy::merge_codecs(Vec::new(), &codecs)
 }
 
-/// True if audio or fax goes on in the same way.
+/// True if the negotiated audio or fax session is unchanged.
 fn is_same(agreed: &NegotiatedMedia, answered: &NegotiatedMedia) -> bool {
     agreed.codec == answered.codec
         && agreed.fax.is_some() == answered.fax.is_some()
@@ -75,7 +74,7 @@ fn is_same(agreed: &NegotiatedMedia, answered: &NegotiatedMedia) -> bool {
         }
 }
 
-/// Our side of a leg's audio, or of the fax in its place.
+/// Our side of a leg's audio or T.38 session.
 #[derive(Debug)]
 pub struct MediaSession {
     leg: LegId,
@@ -84,25 +83,25 @@ pub struct MediaSession {
     local: LocalMedia,
     /// All codecs that the far end may offer. We offer only those of `local`.
     accepted: Vec<Codec>,
-    /// The agreed session that is in force.
+    /// The active negotiated session.
     pub agreed: Option<NegotiatedMedia>,
-    /// The session that will be in force once the change is committed.
+    /// The session that becomes active once the change is committed.
     pending: Option<NegotiatedMedia>,
-    /// Our side of a session that we have proposed, until the far end answers.
+    /// Our side of an outstanding offer, until the far end answers.
     proposed: Option<LocalMedia>,
     /// The far end's last SDP.
     theirs: Option<String>,
-    /// The far end's SDP before the offer that is under consideration.
+    /// The far end's SDP before the staged offer, for rollback.
     theirs_before: Option<String>,
-    /// The keys of the sound, if the far end is a browser that has agreed on them.
+    /// The DTLS-SRTP keys, if the far end is a browser that has completed the handshake.
     browser_keys: Option<SrtpKeys>,
     modem: Option<modem::ModemLink>,
 }
 
-/// The last SDP of both sides of a session that is to be resumed.
+/// The last local and remote SDP of a session to be resumed.
 pub struct StoredSdp<'a> {
     pub ours: &'a str,
-    /// The far end's last SDP; `None` while it is awaited.
+    /// The far end's last SDP; `None` if it has not arrived yet.
     pub theirs: Option<&'a str>,
     /// Whether we sent or received the first INVITE.
     pub role: Role,
@@ -142,8 +141,8 @@ impl MediaSession {
         Ok(Self::new(leg, terms, far, terms.keys, local))
     }
 
-    /// Resumes a session as it was last agreed, at its old ports. If the ports are taken, `patient`
-    /// decides between an error and other ports. At another address it gets any ports.
+    /// Resumes a session as last negotiated, on its previous ports. If they are in use, it fails if `require_same_port`
+    /// is set, and otherwise takes other ports. On a different address it takes any ports.
     pub fn resume(
         engine: &Engine,
         leg: LegId,
@@ -156,7 +155,7 @@ impl MediaSession {
         let stream = ours.stream();
         let stream = stream.ok_or(NegotiateError::from(sdp::OfferRejection::NoAudio))?;
         let address = terms.address;
-        // Behind a public address, only ports of this service address lead here.
+        // Behind NAT, only this service address's own ports are forwarded here.
         let leads_here = terms.seen_as == address || engine.has_port(address, stream.port);
         let stays = leads_here && stream.address.is_none_or(|old| old == terms.seen_as);
         let open = match stays.then(|| engine.open_at(terms.new_leg(leg), address, stream.port)) {
@@ -164,7 +163,7 @@ impl MediaSession {
             Some(Err(why)) if patient => return Err(why.into()),
             Some(Err(_)) | None => engine.open_with_priority(terms.new_leg(leg), address, PortPriority::Urgent)?,
         };
-        // Keys go on travelling as agreed, even if the site has changed.
+        // Retain the negotiated DTMF mode, even if the site has changed.
         let mut payloads = stream.payloads.iter();
         let keys = if payloads.any(sdp::is_telephone_event) { TrunkDtmfMode::Events } else { terms.keys };
         let before = shared_codecs(stream);
@@ -174,6 +173,7 @@ impl MediaSession {
             codecs: terms.reoffer_codecs(before.clone()),
             events: keys == TrunkDtmfMode::Events,
             direction: Direction::SendRecv,
+            // Derived from the leg, so that the `o=` session ID stays the same across a failover (RFC 3264 §8).
             session: leg.0,
             previous: Some(heard.ours.to_owned()),
             fax: stream.fax.clone(),
@@ -186,8 +186,8 @@ impl MediaSession {
             match heard.role {
                 Role::Uas => sdp::answer(theirs, &session.local),
                 Role::Uac => {
-                    // The codec must stay. If their SDP was an offer, only our answer tells which
-                    // of its codecs was agreed.
+                    // The codec must not change. If their SDP was an offer, only our answer shows which codec was
+                    // selected.
                     let former = LocalMedia { codecs: before, ..session.local.clone() };
                     sdp::accept_answer(theirs, &former).or_else(|_| sdp::accept_answer(theirs, &session.local))
                 }
@@ -201,7 +201,7 @@ impl MediaSession {
                 session.put_in_force(engine, answered);
             }
             Some(Err(why)) => {
-                // The engine is stopping and has closed the leg already.
+                // This fails only if the engine is stopping and has already closed the leg.
                 let _ = engine.close(leg_key(leg));
                 return Err(why.into());
             }
@@ -228,19 +228,18 @@ impl MediaSession {
         }
     }
 
-    /// The staged session if there is one, else the one in force.
+    /// The staged session if there is one, otherwise the active one.
     fn latest(&self) -> Option<&NegotiatedMedia> {
         self.pending.as_ref().or(self.agreed.as_ref())
     }
 
-    /// True if audio for the far end is really sent to it.
+    /// True if RTP is actually sent to the far end.
     pub fn is_sending(&self) -> bool {
         let agreed = self.agreed.as_ref();
         agreed.is_some_and(|agreed| self.far.allowed_hosts(agreed.remote) != AllowedHosts::Unconfirmed)
     }
 
-    /// The far end has proved more, or signals from another host: the hosts for audio change
-    /// accordingly.
+    /// Updates the allowed media hosts after the far end's trust or signalling host has changed.
     pub fn set_far_end(&mut self, engine: &Engine, far: FarEnd) {
         let before = std::mem::replace(&mut self.far, far);
         let changes = |agreed: &mut NegotiatedMedia| {
@@ -252,7 +251,7 @@ impl MediaSession {
         }
     }
 
-    /// True if the session is not at the address and port that the far end knows.
+    /// True if the session is no longer at the address and port advertised to the far end.
     pub fn is_moved(&self) -> bool {
         let known = self.local.previous.as_deref().map(sdp::parse);
         let Some(Ok(known)) = known else { return false };
@@ -262,8 +261,7 @@ impl MediaSession {
         })
     }
 
-    /// Our answer to the first offer again, with the present address and ports. If there was no
-    /// offer, our offer.
+    /// Our answer to the initial offer, with the current address and ports; our offer if the INVITE had none.
     pub fn rebuild_answer(&mut self) -> String {
         let answer = self.agreed.as_ref().map(|agreed| agreed.sdp.clone());
         let Some(answer) = answer.filter(|text| !text.is_empty()) else {
@@ -273,8 +271,8 @@ impl MediaSession {
         answer
     }
 
-    /// Our new offer for a session that has moved. A far end that has put us on hold stays on hold:
-    /// the offer asks for no more than the present direction (RFC 6337 §5.3).
+    /// Our re-offer for a session that has moved. If the far end has put us on hold, the hold is preserved: the offer
+    /// does not exceed the current direction (RFC 6337 §5.3).
     pub fn offer_after_move(&mut self) -> String {
         let flows = self.agreed.as_ref().map(|agreed| agreed.direction);
         self.local.direction = flows.unwrap_or(Direction::SendRecv);
@@ -283,8 +281,8 @@ impl MediaSession {
         text
     }
 
-    /// Raises our `o=` version above any that a former owner has used in the early dialog: peers ignore an SDP whose
-    /// version they know.
+    /// Raises our `o=` version above any that a previous owner used in the early dialog, because peers ignore an SDP
+    /// with a version they have already seen.
     pub fn skip_sdp_versions(&mut self) {
         const SKIPPED: u64 = 10;
         if let Some(Ok(mut ours)) = self.local.previous.as_deref().map(sdp::parse) {
@@ -293,13 +291,13 @@ impl MediaSession {
         }
     }
 
-    /// Our last SDP, to offer the session as it is. `None` before the far end has agreed.
+    /// Our last SDP, for re-offering the session unchanged. `None` before negotiation completes.
     pub fn current_sdp(&self) -> Option<String> {
         self.agreed.as_ref()?;
         self.local.previous.clone()
     }
 
-    /// Our SDP and theirs, as agreed or about to be.
+    /// The local and remote SDP of the staged or active session.
     pub fn descriptions(&self) -> (Option<String>, Option<String>) {
         let ours = match &self.pending {
             Some(pending) => Some(pending.sdp.clone()),
@@ -314,14 +312,14 @@ impl MediaSession {
         text
     }
 
-    /// Our last offer with all codecs that the far end may have, if it lacks any. A phone that has only
-    /// G.722 or Opus refuses the first one, and takes this; the sound is transcoded then.
+    /// Our last offer extended to all accepted codecs, if it lacked any. A phone that supports only G.722 or Opus
+    /// rejects the first offer and accepts this one; the audio is then transcoded.
     pub fn fallback_offer(&self) -> Option<String> {
         let all = self.answering();
         (all.codecs != self.local.codecs).then(|| sdp::offer(&all))
     }
 
-    /// The far end has taken our offer in this form.
+    /// Records which version of our offer the far end accepted.
     pub fn set_sent_offer(&mut self, text: String) {
         if self.local.previous.as_ref() == Some(&text) {
             return;
@@ -332,7 +330,7 @@ impl MediaSession {
         self.local.previous = Some(text);
     }
 
-    /// Our answer to the first offer. Audio may flow from now on.
+    /// Answers the initial offer. Audio may flow from now on.
     pub fn answer(&mut self, engine: &Engine, offer: &str) -> Result<String, SessionError> {
         let answered = sdp::answer(offer, &self.local_media_for(offer, self.answering()))?;
         self.theirs = Some(offer.to_owned());
@@ -349,8 +347,7 @@ impl MediaSession {
         Ok(())
     }
 
-    /// Takes the far end's answer to an offer of the session as it is. True if that changes the
-    /// session.
+    /// Applies the far end's answer to a session refresh. True if it changes the session.
     pub fn accept_refresh_answer(&mut self, engine: &Engine, answer: &str) -> Result<bool, SessionError> {
         // An answer without a direction does not end a hold.
         let mut offered = self.local.clone();
@@ -367,15 +364,15 @@ impl MediaSession {
         Ok(changes)
     }
 
-    /// Reads a new offer without putting it in force. True if it changes nothing.
+    /// Stages a re-offer without applying it. True if it changes nothing.
     pub fn stage_offer(&mut self, offer: &str) -> Result<bool, SessionError> {
-        // It may have crossed a proposal of ours.
+        // It may have crossed an offer of ours (glare).
         self.count_proposal();
         let ours = self.answering();
         self.weigh(offer, &ours)
     }
 
-    /// The same for an offer of fax, to which the other party of the call has agreed on these terms.
+    /// Like `stage_offer`, for a T.38 offer that the other party has accepted with these parameters.
     pub fn stage_fax_offer(&mut self, offer: &str, fax: T38Params) -> Result<bool, SessionError> {
         let ours = LocalMedia { fax: Some(fax), ..self.answering() };
         self.weigh(offer, &ours)
@@ -385,6 +382,7 @@ impl MediaSession {
         let answered = sdp::answer(offer, &self.local_media_for(offer, ours.clone()))?;
         let agreed = self.agreed.as_ref();
         let same = agreed.is_some_and(|agreed| is_same(agreed, &answered));
+        // If another offer is already staged, the rollback target remains the SDP of the active session.
         if self.pending.replace(answered).is_none() {
             self.theirs_before = self.theirs.take();
         }
@@ -392,19 +390,19 @@ impl MediaSession {
         Ok(same)
     }
 
-    /// Whether the far end has put us on hold, as agreed or about to be.
+    /// Whether the far end has put us on hold, in the staged or active session.
     pub fn is_held(&self) -> bool {
         self.latest().is_some_and(|answered| !answered.direction.sends())
     }
 
-    /// True if the far end need not send any audio, as agreed or about to be: it has put us on hold, or
-    /// only listens.
+    /// True if the far end need not send RTP in the staged or active session: it has put us on hold, or is
+    /// receive-only.
     pub fn may_be_silent(&self) -> bool {
         let direction = self.latest().map(|answered| answered.direction);
         direction.is_some_and(|direction| !direction.sends() || !direction.receives())
     }
 
-    /// Puts the offer under consideration in force. Returns our answer to it.
+    /// Applies the staged offer and returns our answer.
     pub fn commit_offer(&mut self, engine: &Engine) -> Option<String> {
         let answered = self.pending.take()?;
         let text = answered.sdp.clone();
@@ -413,24 +411,24 @@ impl MediaSession {
         Some(text)
     }
 
-    /// Drops the offer under consideration: the session agreed before stays in force.
+    /// Discards the staged offer; the previous session stays active.
     pub fn discard_offer(&mut self) {
         if self.pending.take().is_some() {
             self.theirs = self.theirs_before.take();
         }
     }
 
-    /// True if the sound is encrypted, as agreed or about to be. `None` before anything is agreed.
+    /// True if the staged or active session is encrypted. `None` before negotiation.
     pub fn is_encrypted(&self) -> Option<bool> {
         self.latest().map(|answered| answered.srtp.is_some() || answered.web.is_some())
     }
 
-    /// Our offer of fax in the place of sound. The session in force stays until the far end agrees.
+    /// Our offer to switch from audio to T.38. The current session stays active until the far end accepts.
     pub fn propose_fax(&mut self, fax: T38Params) -> String {
         self.propose(LocalMedia { fax: Some(fax), ..self.local.clone() })
     }
 
-    /// The same for sound in one of these codecs; without any, in those of this leg.
+    /// Our offer to switch to audio with these codecs, or with the leg's own if empty.
     pub fn propose_audio(&mut self, mut codecs: Vec<Codec>) -> String {
         if codecs.is_empty() {
             codecs.clone_from(&self.local.codecs);
@@ -448,7 +446,7 @@ impl MediaSession {
     pub fn accept_proposal_answer(&mut self, engine: &Engine, answer: &str) -> Result<(), SessionError> {
         let ours = self.proposed.take();
         let ours = ours.unwrap_or_else(|| self.local.clone());
-        // Even if the answer is of no use, our next SDP follows on this one.
+        // Even if the answer is unusable, our next SDP version follows this one.
         self.local.previous.clone_from(&ours.previous);
         let answered = sdp::accept_answer(answer, &ours)?;
         self.local = ours;
@@ -457,13 +455,13 @@ impl MediaSession {
         Ok(())
     }
 
-    /// The far end has refused what we have proposed, or was not asked: the session goes on.
+    /// Our offer was rejected or never sent; the session continues unchanged.
     pub fn withdraw_proposal(&mut self) {
         self.count_proposal();
         self.proposed = None;
     }
 
-    /// The far end has seen what we have proposed, so our next SDP gets a number behind that.
+    /// The far end has seen our offer, so our next SDP needs a higher version.
     fn count_proposal(&mut self) {
         let proposed = self.proposed.as_ref();
         let proposed = proposed.and_then(|ours| ours.previous.as_deref());
@@ -472,7 +470,7 @@ impl MediaSession {
         }
     }
 
-    /// The terms of the fax in the place of sound, as agreed or about to be.
+    /// The T.38 parameters of the staged or active session.
     pub fn fax(&self) -> Option<&T38Params> {
         self.latest()?.fax.as_ref()
     }
@@ -482,13 +480,12 @@ impl MediaSession {
         agreed.map_or(self.keys, |agreed| self.keys_with(agreed))
     }
 
-    /// True if keys would travel as events, and the far end does not know these.
+    /// True if DTMF is configured as telephone events, but the far end does not support them.
     pub fn lacks_telephone_event(&self) -> bool {
         self.keys == TrunkDtmfMode::Events && self.dtmf_mode() != TrunkDtmfMode::Events
     }
 
-    /// How keys travel in such a session. A far end without telephone events sends them as tones, and
-    /// hears nothing else.
+    /// The DTMF mode for a session. A far end without telephone events sends and detects only in-band tones.
     fn keys_with(&self, agreed: &NegotiatedMedia) -> TrunkDtmfMode {
         match self.keys {
             TrunkDtmfMode::Events if agreed.telephone_event.is_none() => TrunkDtmfMode::Sound,
@@ -496,14 +493,14 @@ impl MediaSession {
         }
     }
 
-    /// The codec agreed or about to be, or the one that we would like best.
+    /// The staged or active codec, or else our preferred one.
     pub fn codec(&self) -> Codec {
         let best = || self.local.codecs.first().copied();
         let agreed = self.latest().map(|answered| answered.codec);
         agreed.or_else(best).unwrap_or(Codec::Pcmu)
     }
 
-    /// The codecs of this leg, the agreed one first. They are offered to the other leg.
+    /// This leg's codecs, the negotiated one first. They are offered to the other leg.
     pub fn codecs(&self) -> Vec<Codec> {
         self.local.codecs.clone()
     }
@@ -513,16 +510,15 @@ impl MediaSession {
         codecs.iter().copied().filter(fits).collect()
     }
 
-    /// Prefers codecs that need no transcoding to the one that the other party of the call has
-    /// agreed on. While that party is not known, or has one that this far end lacks, these are the two
-    /// of G.711.
+    /// Prefers codecs that can be relayed to the other party's codec without transcoding. If that is unknown, or this
+    /// far end lacks it, G.711 is preferred.
     pub fn prefer_codec(&mut self, other: Option<Codec>) {
         let suits = |codec: &Codec| other.is_some_and(|other| codec.is_relay_compatible(other));
         let codecs = &mut self.local.codecs;
         codecs.sort_by_key(|codec| (!suits(codec), codec.is_wideband()));
     }
 
-    /// Our side for an answer: the codecs that we offer come first, and others are taken as well.
+    /// Our side for an answer: the codecs that we offer first, then the other accepted ones.
     fn answering(&self) -> LocalMedia {
         let codecs = media_policy::merge_codecs(self.local.codecs.clone(), &self.accepted);
         LocalMedia { codecs, ..self.local.clone() }
@@ -531,11 +527,11 @@ impl MediaSession {
     fn put_in_force(&mut self, engine: &Engine, answered: NegotiatedMedia) {
         self.apply_webrtc(engine, &answered);
         if let Some(terms) = &answered.fax {
-            // If we have offered terms, these stay: the far end's own are for the other party.
+            // Retain the parameters that we offered; the far end's are meant for the other party.
             self.local.fax.get_or_insert_with(|| terms.clone());
         } else {
             self.local.fax = None;
-            // Our later offers begin with the codec agreed, and name G.722 or Opus only if it is that.
+            // Later offers start with the negotiated codec, and include G.722 or Opus only if it was negotiated.
             let codecs = &mut self.local.codecs;
             codecs.retain(|codec| *codec != answered.codec && !codec.is_wideband());
             codecs.insert(0, answered.codec);
@@ -562,8 +558,8 @@ impl MediaSession {
             goes_on: self.far.goes_on,
             sequence_start: self.far.sequence_start,
         };
-        // The leg stays open as long as this value lives. Only an engine that is stopping refuses
-        // this, and then the call is ending too.
+        // The leg stays open for the lifetime of this session. This fails only if the engine is stopping, in which case
+        // the call is ending too.
         let _ = engine.configure_with_srtp(leg_key(self.leg), media, answered.srtp);
         self.agreed = Some(answered);
         self.update_modem();

@@ -1,5 +1,4 @@
-//! Whether the sound of a leg is encrypted (SRTP): what the site wants, what a far end offers, and which
-//! messages may carry the keys.
+//! SRTP policy for a leg: what the site requires, what the far end offers, and which transports may carry SDES keys.
 
 use strowger_model::call::{Caller, Cause};
 use strowger_model::pbx::dial_plan::emergency_service;
@@ -11,12 +10,12 @@ use strowger_state::security::encryption::media_security;
 use super::session::{Offer, SessionError};
 use crate::security::auth::NOT_SECURE;
 
-/// True if nobody on the way can read messages on this path, and so neither the keys in them.
+/// True if the transport is encrypted, so that SDES keys in the SDP cannot be intercepted.
 pub fn is_secure_flow(flow: &Flow) -> bool {
     flow.protocol.is_secure()
 }
 
-/// Our side of a new leg, with new keys.
+/// The SRTP policy of a new leg, with fresh keys.
 pub fn for_new_leg(secure: EncryptionPolicy) -> SrtpPolicy {
     match secure {
         EncryptionPolicy::Off => SrtpPolicy::Off,
@@ -25,15 +24,16 @@ pub fn for_new_leg(secure: EncryptionPolicy) -> SrtpPolicy {
     }
 }
 
-/// Our side of a leg that goes on with what this description of ours says, even if the site has changed.
+/// The SRTP policy of a resumed leg, which follows our last SDP even if the site has changed.
 pub fn for_resumed_leg(secure: EncryptionPolicy, ours: &Media) -> SrtpPolicy {
     if ours.fax.is_some() {
-        // Sound comes again behind it, on new terms.
+        // Audio is renegotiated after the fax.
         return match secure {
             EncryptionPolicy::Off => SrtpPolicy::Off,
             EncryptionPolicy::Wanted | EncryptionPolicy::Required => for_new_leg(EncryptionPolicy::Wanted),
         };
     }
+    // Our last SDP had no key, so the far end expects plain RTP whatever the site now requires.
     if ours.crypto.is_empty() {
         return SrtpPolicy::Off;
     }
@@ -45,7 +45,7 @@ pub fn for_resumed_leg(secure: EncryptionPolicy, ours: &Media) -> SrtpPolicy {
     }
 }
 
-/// True if a caller offers encrypted sound alone, with keys in the description.
+/// True if the caller offers only SRTP with SDES keys.
 pub fn is_encrypted_only(offer: &Offer) -> bool {
     let is_refused = |sdp: &str| {
         let refused = sdp::check_srtp_policy(sdp, &SrtpPolicy::Off);
@@ -55,8 +55,8 @@ pub fn is_encrypted_only(offer: &Offer) -> bool {
     sdp.is_some_and(|sdp| sdp.contains("RTP/SAVP") && is_refused(sdp))
 }
 
-/// The wish of the site for the sound of a caller, who `insists` on encryption or not. Help is called from whatever
-/// phone there is: one that insists is answered with keys, even if the line has none and others can read them.
+/// The effective encryption policy for a caller. An emergency call must work from any phone, so an SRTP-only offer is
+/// accepted even if the line has encryption off and the keys are exposed.
 pub fn effective_mode(secure: EncryptionPolicy, is_emergency: bool, insists: bool) -> EncryptionPolicy {
     match secure {
         EncryptionPolicy::Off if is_emergency && insists => EncryptionPolicy::Wanted,
@@ -64,8 +64,8 @@ pub fn effective_mode(secure: EncryptionPolicy, is_emergency: bool, insists: boo
     }
 }
 
-/// Why the signalling or the sound of a caller cannot travel as the caller's line needs it: the cause, and the
-/// reason in words. `None` if they can. Help is called from whatever phone there is.
+/// The cause and reason text if the caller's signalling or media violates its line's encryption policy. Emergency calls
+/// are accepted from any phone.
 pub fn rejection_reason(
     site: &Site,
     (from, to): (&Caller, &str),
@@ -87,12 +87,12 @@ pub fn rejection_reason(
         EncryptionPolicy::Wanted => SrtpPolicy::Wanted(LocalSrtpKeys::default()),
         EncryptionPolicy::Off => SrtpPolicy::Off,
     };
-    // Without an offer of the caller, ours says how.
+    // If the caller sent no offer, ours sets the policy.
     let why = SessionError::from(sdp::check_srtp_policy(sdp?, &terms).err()?);
     Some((cause_of(&why), why.to_string()))
 }
 
-/// The cause for the record of a leg that has no sound.
+/// The CDR cause for a leg whose media session failed.
 pub fn cause_of(why: &SessionError) -> Cause {
     match why {
         SessionError::Open(_) => Cause::CONGESTION,
@@ -120,7 +120,7 @@ mod tests {
     use crate::audio::media_policy::MediaPolicy;
     use crate::audio::playback::leg_key;
 
-    /// A phone with optional encryption, whose key is made of this letter.
+    /// The SDP of a phone with an SDES key that repeats this character.
     fn phone(transport: &str, letter: &str) -> String {
         let key = letter.repeat(40);
         format!(
@@ -227,7 +227,7 @@ mod tests {
             let (ours, theirs) = before.descriptions();
             let heard =
                 StoredSdp { ours: ours.as_deref().expect("offered"), theirs: theirs.as_deref(), role: Role::Uac };
-            // The site has changed meanwhile: the leg goes on as it was.
+            // The leg resumes unchanged even if the site has changed.
             for changed in EncryptionPolicy::ALL {
                 let terms = terms(changed);
                 let after = MediaSession::resume(&engine, LegId(2), &terms, far, &heard, false);

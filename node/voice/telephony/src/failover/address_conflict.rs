@@ -1,5 +1,5 @@
-//! Other machines that use a service address although this node holds it, such as a laptop that somebody gave that
-//! address. Phones then reach the one or the other.
+//! Detects IP address conflicts: another host, such as a misconfigured laptop, using a service address that this node
+//! holds. Phones then reach either host at random.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -9,14 +9,14 @@ use parking_lot::Mutex;
 
 use super::arp_ndp::Mac;
 
-/// After a takeover, the machine of the last holder may answer for the address for some seconds more. Only a machine
-/// that is heard for longer is another one.
+/// After a failover the previous holder may answer for the address for a few more seconds, so only a claim that lasts
+/// longer is a conflict.
 const LASTING: Duration = Duration::from_secs(8);
-/// A machine that is not heard for this long has left the address. It is asked several times meanwhile, see
-/// [`super::interface::QUESTIONS`].
+/// A conflict expires after this long without a claim. The address is probed several times in that period; see
+/// [`super::interface::PROBE_INTERVAL`].
 const QUIET: Duration = Duration::from_secs(35);
 
-/// The other machines heard lately, by address.
+/// Recent conflicting claims, by address.
 #[derive(Default)]
 pub(crate) struct AddressConflicts(Mutex<BTreeMap<IpAddr, Rival>>);
 
@@ -27,7 +27,7 @@ struct Rival {
 }
 
 impl AddressConflicts {
-    /// Another machine says that it has this address of ours.
+    /// Records that another host has claimed one of our addresses.
     pub fn record_claim(&self, address: IpAddr, mac: Mac, now: Instant) {
         let mut known = self.0.lock();
         let rival = known.entry(address).or_insert(Rival { mac, first: now, last: now });
@@ -37,12 +37,12 @@ impl AddressConflicts {
         (rival.mac, rival.last) = (mac, now);
     }
 
-    /// This node has taken the address just now: what was heard before was about another holder.
+    /// Called when this node acquires the address, since earlier claims concerned the previous holder.
     pub fn forget(&self, address: IpAddr) {
         self.0.lock().remove(&address);
     }
 
-    /// The machines that go on using an address of ours.
+    /// The hosts that persistently use one of our addresses.
     pub fn persistent(&self, now: Instant) -> BTreeMap<IpAddr, Mac> {
         let mut known = self.0.lock();
         known.retain(|_, rival| now.duration_since(rival.last) < QUIET);

@@ -1,4 +1,5 @@
-//! The address hook: the operator's program that moves a service address in the network, such as a hoster's floating IP.
+//! The address hook: an operator-supplied command that moves a service address in the network, such as a hosting
+//! provider's floating IP.
 //!
 //! Each address has its own task, so its runs are ordered and delay nothing else. Every started `acquire` is followed
 //! by a `release` or a newer `acquire`; a marker file carries that obligation across a crash.
@@ -28,11 +29,12 @@ use tracing::{info, warn};
 
 /// Consecutive failures of `acquire` after which the address is handed over.
 const ATTEMPTS: u32 = 3;
-/// The first delay between two attempts.
+/// The initial retry delay.
 const RETRY: Duration = Duration::from_millis(500);
-/// How long a node first declines an address after a handover. Only moving it back can test the hook.
+/// The initial hold-down, during which a node declines an address after a handover. Only moving it back can test the
+/// hook.
 const HOLD_DOWN: Duration = Duration::from_secs(30);
-/// How often either delay doubles.
+/// How many times either delay doubles.
 const DOUBLINGS: u32 = 6;
 const LEASE_POLL: Duration = Duration::from_millis(20);
 /// With the daemon's own shutdown, this stays below the unit's `TimeoutStopSec`.
@@ -40,9 +42,10 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 /// How much of the end of standard error is kept for the alarm.
 const STDERR_BYTES: usize = 160;
 
-/// The node for which the hook runs.
+/// The node on whose behalf the hook runs.
 pub(crate) trait HookOwner: Clone + Send + Sync + 'static {
-    /// True with a lease and this epoch. Otherwise `acquire` could take the address from its successor.
+    /// True if the node has a lease and holds this epoch. Otherwise `acquire` could take the address from its
+    /// successor.
     fn holds(&self, address: IpAddr, epoch: u32) -> bool;
     fn on_acquired(&self, address: IpAddr);
 }
@@ -61,7 +64,7 @@ pub struct AddressHook {
     markers: PathBuf,
     alarms: NodeAlarms,
     workers: Mutex<Workers>,
-    /// Until when each address is declined.
+    /// When each address's hold-down ends.
     hold_downs: Mutex<BTreeMap<IpAddr, Instant>>,
 }
 
@@ -69,7 +72,7 @@ pub struct AddressHook {
 struct Workers {
     desired: BTreeMap<IpAddr, watch::Sender<Option<Tenure>>>,
     tasks: Vec<JoinHandle<()>>,
-    /// What a previous process did not release.
+    /// Addresses that a previous process did not release.
     unreleased: BTreeMap<IpAddr, Tenure>,
     is_stopped: bool,
 }
@@ -196,6 +199,7 @@ impl Worker {
     }
 
     async fn acquire(&mut self, tenure: Tenure, owner: &impl HookOwner) {
+        // Recorded before the hook runs: an `acquire` that fails or is killed may still have moved the address.
         self.unreleased = Some(tenure);
         let _ = tokio::fs::create_dir_all(&self.hook.markers).await;
         let text = format!("{} {}", tenure.epoch, tenure.med);
@@ -203,6 +207,7 @@ impl Worker {
             warn!(address = %self.address, %error, "cannot record the address for release after a crash");
         }
         for attempt in 1..u32::MAX {
+            // Checked before every attempt, because the lease may expire during the backoff.
             while !owner.holds(self.address, tenure.epoch) {
                 sleep(LEASE_POLL).await;
             }
@@ -230,7 +235,7 @@ impl Worker {
             && self.attempt("release", tenure, Severity::Warning).await
         {
             self.unreleased = None;
-            // A leftover only repeats the release.
+            // A leftover marker only causes a redundant release.
             let _ = tokio::fs::remove_file(self.marker()).await;
         }
         self.unreleased.is_none()

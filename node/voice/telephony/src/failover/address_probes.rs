@@ -1,9 +1,9 @@
-//! Asks the service addresses of the other nodes by OPTIONS whether they answer. A node whose firewall drops SIP
-//! notices nothing of that itself: it is up, holds its addresses, and is only never called.
+//! Probes the service addresses of the other nodes with SIP OPTIONS. A node whose firewall drops SIP cannot detect that
+//! itself: it is up and holds its addresses, but never receives a call.
 //!
-//! Silence counts only while a third node answers. Otherwise the fault may lie here, or all firewalls let in only the
-//! networks of phones and carriers. So this needs three nodes, and all of them in one network (`takeover = "address"`).
-//! Routed addresses are not probed, since nodes need no route to them.
+//! A failed probe counts only while a third node responds. Otherwise the problem may be local, or all firewalls may
+//! admit only the networks of phones and carriers. This therefore needs three nodes on one network (`takeover =
+//! "address"`). Routed addresses are not probed, since nodes need no route to them.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -22,11 +22,9 @@ use tokio::net::UdpSocket;
 
 use crate::Shared;
 
-/// How often each address is asked.
 const EVERY: Duration = Duration::from_secs(4);
-/// How long an answer is awaited.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// So many silences in a row raise the alarm. The addresses of a dead node have moved long before.
+/// Consecutive failures that raise the alarm. The addresses of a dead node move long before that.
 const SILENCES: u32 = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,15 +33,16 @@ struct Held {
     holder: NodeId,
 }
 
-/// How often in a row each address has not answered.
+/// Consecutive probe failures per address.
 #[derive(Default)]
 struct Silences(BTreeMap<Held, u32>);
 
 impl Silences {
-    /// Notes one round of questions, each with whether it was answered.
+    /// Records one round of probes, each with whether it got a response.
     fn note(&mut self, round: &[(Held, bool)]) {
         let is_telling = |silent: &Held| {
             round.iter().any(|(other, answers)| {
+                // A response in the other IP family does not show that this host can reach the failed address's family.
                 let is_alike = other.address.is_ipv4() == silent.address.is_ipv4();
                 *answers && is_alike && other.holder != silent.holder
             })
@@ -57,7 +56,6 @@ impl Silences {
         self.0 = counted.collect();
     }
 
-    /// The addresses that count as closed.
     fn closed(&self) -> impl Iterator<Item = Held> {
         let closed = self.0.iter().filter(|(_, times)| **times >= SILENCES);
         closed.map(|(held, _)| *held)
@@ -112,14 +110,14 @@ fn held_elsewhere(state: &State, own: NodeId) -> Vec<Held> {
     held.collect()
 }
 
-/// The one node that raises the alarm about the addresses of `holder`.
+/// The single node that raises the alarm for the addresses of `holder`.
 fn teller(state: &State, holder: NodeId) -> Option<NodeId> {
     let up = state.nodes.values().filter(|node| node.up);
     up.map(|node| node.id).find(|node| *node != holder)
 }
 
-/// Sends an OPTIONS and waits for any answer. It comes from a port of its own: a firewall lets answers in to the port
-/// from which its machine has sent, so that questions between SIP ports would open the way for each other.
+/// Sends an OPTIONS and waits for any response. It uses an ephemeral port: a stateful firewall admits replies to
+/// outgoing traffic, so probes between SIP ports would open pinholes for each other.
 async fn ask(to: SocketAddr) -> io::Result<()> {
     let any: IpAddr = match to {
         SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
@@ -129,7 +127,7 @@ async fn ask(to: SocketAddr) -> io::Result<()> {
     socket.connect(to).await?;
     let (own, unique) = (socket.local_addr()?, rand::random::<u64>());
     if own.ip() == Ipv4Addr::LOCALHOST || own.ip() == to.ip() {
-        // No firewall stands between the nodes of one machine.
+        // There is no firewall between nodes on one host.
         return Ok(());
     }
     let host = format_host(own.ip());
@@ -146,8 +144,7 @@ async fn ask(to: SocketAddr) -> io::Result<()> {
 mod tests {
     use super::*;
 
-    /// The addresses that count as closed after these rounds. Node 2 holds the first address and
-    /// node 3 the second.
+    /// The unreachable addresses after these rounds. Node 2 holds the first address and node 3 the second.
     fn closed_after(rounds: &[[bool; 2]]) -> Vec<IpAddr> {
         let mut silences = Silences::default();
         for answers in rounds {

@@ -1,13 +1,12 @@
-//! Binds the service addresses that this node holds, and no others.
+//! Binds exactly the service addresses that this node holds.
 //!
-//! Level-triggered: after every change, and until nothing is left to do, the bound addresses
-//! are made equal to those that the state gives this node. An address that another process
-//! still has is tried again: its old holder is about to close it, or is dead. An address that
-//! this machine does not have is put on the interface of its network (`takeover = "address"`,
-//! see `interface`), or on `lo` if it is routed (`host_routes`).
+//! Level-triggered: after every change, the bound addresses are reconciled with those that the state assigns to this
+//! node. An address still bound by another process is retried, since its previous holder is about to close it or is
+//! dead. An address that this host lacks is added to the interface on its network (`takeover = "address"`, see
+//! `interface`), or to `lo` if it is routed (`host_routes`).
 //!
-//! If this node cannot have an address, it gives the address up and tells the others why, and
-//! another node gets it. When the reason is gone, it tells them that as well.
+//! If this node cannot serve an address, it reports the address as barred, with the reason, and another node takes it.
+//! It lifts the bar once the cause is gone.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -41,22 +40,21 @@ const RETRY: Duration = Duration::from_millis(50);
 /// How often the addresses are checked without a wake-up.
 const LOOK: Duration = RENEWAL;
 const PROPOSE: Duration = Duration::from_secs(1);
-/// Some troubles with an address usually pass by themselves. After this time the address is
-/// given up.
+/// How long a transient error may last before the address is given up.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// How often this node checks whether it can have an address again.
+/// How often barred addresses are rechecked.
 const RECONSIDER: Duration = Duration::from_secs(3);
-/// If another node has held an address for this long, no foreign machine has it.
+/// If another node has held an address for this long, no foreign host is using it.
 const SETTLED: Duration = Duration::from_secs(10);
-/// Phones whose connection ends with an address connect again within this time, or so late that the next holder
-/// serves it.
+/// Phones disconnected by an address release either reconnect within this time, or late enough to reach the next
+/// holder.
 const CONNECT_AGAIN: Duration = Duration::from_millis(200);
 
 pub(crate) async fn watch_conflicts(shared: Arc<Shared>) {
     shared.interfaces.watch_conflicts(|| shared.cluster.can_act()).await;
 }
 
-/// Keeps the bound addresses equal to those this node holds, for ever.
+/// Continuously reconciles the bound addresses with those that this node holds.
 pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     let (mut changed, mut site) = (wakes.cluster(), wakes.site());
     let interfaces = shared.interfaces.clone();
@@ -91,24 +89,24 @@ pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     }
 }
 
-/// Remembered from one check to the next.
+/// State carried between reconciliation passes.
 #[derive(Default)]
 struct Notes {
     /// Addresses that an earlier process left on the interfaces have been removed.
     swept: bool,
-    /// Addresses still to be bound whose RTP ports are reserved already.
+    /// Addresses not yet bound whose RTP ports are already reserved.
     kept: BTreeSet<IpAddr>,
     /// The addresses that are bound, as last published.
     published: BTreeMap<IpAddr, Tenure>,
-    /// Since when there is trouble with an address, or when it was last reported.
+    /// When each address started failing, or when the failure was last reported.
     trouble: BTreeMap<IpAddr, Instant>,
-    /// Since when another program has a port at which only some phones connect.
+    /// Since when another process has occupied a TLS or WebSocket port.
     taken: BTreeMap<SocketAddr, Instant>,
-    /// Addresses that other machines use too, and that are told.
+    /// Addresses with an active conflict alarm.
     rivals: BTreeSet<IpAddr>,
 }
 
-/// True when nothing is left to do.
+/// Runs one reconciliation pass. True if nothing is left to do.
 async fn settle(shared: &Arc<Shared>, notes: &mut Notes) -> bool {
     let Some(endpoint) = shared.endpoint() else {
         return false;
@@ -116,13 +114,13 @@ async fn settle(shared: &Arc<Shared>, notes: &mut Notes) -> bool {
     if shared.stopped.load(std::sync::atomic::Ordering::SeqCst) {
         return true;
     }
-    // The process is about to end. Until then the audio of its calls needs the addresses.
+    // The process is about to exit. Until then, the RTP of its calls needs the addresses.
     if matches!(shared.cluster.fence_reason(), Some(FenceReason::Disk(_))) {
         return true;
     }
     let (rows, all): (BTreeMap<IpAddr, AddressRow>, BTreeSet<IpAddr>) = {
         let state = shared.state.read();
-        // A fenced-off node does not learn any more that others have its addresses.
+        // A fenced node no longer learns when other nodes take over its addresses.
         let up = shared.cluster.fence_reason().is_none()
             && state
                 .nodes
@@ -144,13 +142,13 @@ async fn settle(shared: &Arc<Shared>, notes: &mut Notes) -> bool {
     notes.trouble.retain(|address, _| held.contains(address));
     let mut done = true;
     for address in shared.interfaces.yielded_addresses() {
-        // The address was given up while this node was cut off, and this node still holds it after
-        // all.
+        // The address was yielded during a partition, but this node turns out to still hold it.
         if shared.cluster.can_act()
             && held.contains(&address)
             && let Err(why) = shared.interfaces.add_address(address).await
         {
             done = false;
+            // A yielded address is still bound, so the loop below would not report this failure.
             trouble(shared, notes, address, Trouble::of_lift(&why)).await;
         }
     }
@@ -177,7 +175,8 @@ async fn settle(shared: &Arc<Shared>, notes: &mut Notes) -> bool {
     done
 }
 
-/// Releases what this node does not hold, except fallback addresses in use. Returns what was bound before.
+/// Releases the addresses that this node does not hold, except fallback addresses in use. Returns those bound
+/// beforehand.
 async fn release_unheld(shared: &Shared, endpoint: &Endpoint, held: &BTreeSet<IpAddr>) -> BTreeSet<IpAddr> {
     shared.release_fallbacks(endpoint).await;
     let bound: BTreeSet<IpAddr> = endpoint.bound_addresses().into_iter().collect();
@@ -187,7 +186,7 @@ async fn release_unheld(shared: &Shared, endpoint: &Endpoint, held: &BTreeSet<Ip
         }
     }
     for address in shared.interfaces.added_addresses() {
-        // The address was put on an interface and could not be bound since.
+        // The address was added to an interface but never bound.
         if !held.contains(&address) {
             shared.interfaces.remove_address(address).await;
         }
@@ -195,24 +194,26 @@ async fn release_unheld(shared: &Shared, endpoint: &Endpoint, held: &BTreeSet<Ip
     bound
 }
 
-/// Announces a bound address once its calls have resumed, and resets the connections to its last holder.
+/// Announces a bound address once its calls have resumed, and resets the connections to its previous holder.
 fn publish(shared: &Arc<Shared>, notes: &mut Notes, row: &AddressRow) {
     let (address, epoch, serial) = (row.address, row.epoch, row.serial);
     let med = host_routes::metric(serial);
     notes.published.insert(address, Tenure { epoch, med });
     let shared = Arc::clone(shared);
     task::spawn(async move {
-        // Before the address is announced, phones would connect to its last machine, and be refused.
+        // Until the address is announced, phones would reconnect to its previous host and be refused.
         legs::wait_resumed(Arc::clone(&shared), address, epoch).await;
+        // Before the resets: the phones' replies to them must be routed to this host.
         shared.host_routes.announce(address, serial).await;
         stale_connections::reset_connections(shared, address).await;
     });
 }
 
-/// Publishes addresses that left and returned between two checks, and brings the hook up to date.
+/// Republishes addresses that were lost and reacquired between two passes, and reconciles the address hook.
 fn republish(shared: &Arc<Shared>, notes: &mut Notes, held: &BTreeMap<IpAddr, AddressRow>, bound: &[IpAddr]) {
     notes.published.retain(|address, _| bound.contains(address));
     for row in bound.iter().filter_map(|address| held.get(address)) {
+        // Such an address was never unbound, but another node has announced it in the meantime.
         if notes.published.get(&row.address).is_none_or(|tenure| tenure.epoch != row.epoch) {
             publish(shared, notes, row);
         }
@@ -246,9 +247,9 @@ async fn release_routes(shared: &Shared, endpoint: &Endpoint, held: &BTreeMap<Ip
     }
 }
 
-/// Stops serving an address that this node does not hold any more. Phones that lose their connection with it
-/// connect again at once, and are not refused: the address leaves this machine first. Nodes on one machine share
-/// their addresses, so there the next holder can serve it a moment later.
+/// Stops serving an address that this node no longer holds. Disconnected phones reconnect immediately, so the address
+/// is removed from the host before the listeners close, which avoids refused connections. Nodes on one host share their
+/// addresses, so there the next holder can bind it a moment later.
 async fn release(shared: &Shared, endpoint: &Endpoint, address: IpAddr) {
     let vacated = endpoint.unbind(address).await;
     if shared.host_routes.addresses().await.contains(&address) {
@@ -266,9 +267,8 @@ async fn release(shared: &Shared, endpoint: &Endpoint, address: IpAddr) {
 
 struct Trouble {
     bar: AddressBarReason,
-    /// The system's own error text.
+    /// The OS error message.
     why: String,
-    /// The trouble may pass by itself.
     may_pass: bool,
 }
 
@@ -291,8 +291,7 @@ impl Trouble {
     }
 }
 
-/// Binds an address that this node holds, and first puts it on an interface where that is
-/// needed.
+/// Binds an address that this node holds, first adding it to an interface if necessary.
 async fn take(shared: &Arc<Shared>, row: &AddressRow) -> Result<(), Trouble> {
     let address = row.address;
     let Some(endpoint) = shared.endpoint() else {
@@ -314,7 +313,8 @@ async fn take(shared: &Arc<Shared>, row: &AddressRow) -> Result<(), Trouble> {
         }
         Ok(_) => Ok(()),
         Err(why) if why.is_address_unavailable() && moves => {
-            // No node has had this address so far: a foreign machine may have it.
+            // If no node has held this address yet, a foreign host may be using it.
+            // A failover skips the probe, because the previous holder may still answer for the address.
             let first = usize::try_from(row.epoch).unwrap_or(usize::MAX) <= 1 + row.barred.len();
             let answered = row.barred.values().any(|why| matches!(why, AddressBarReason::Answers(_)));
             if first || answered {
@@ -333,7 +333,7 @@ async fn take(shared: &Arc<Shared>, row: &AddressRow) -> Result<(), Trouble> {
     }
 }
 
-/// Reports that this node cannot have an address: at once, or when the trouble has lasted.
+/// Reports that this node cannot serve an address: immediately, or after the grace period if the error is transient.
 async fn trouble(shared: &Shared, notes: &mut Notes, address: IpAddr, trouble: Trouble) {
     let Trouble { bar, why, may_pass } = trouble;
     let now = Instant::now();
@@ -346,8 +346,7 @@ async fn trouble(shared: &Shared, notes: &mut Notes, address: IpAddr, trouble: T
         let next = bar.remedy();
         warn!(code = code::BIND, %address, why, next, "cannot acquire service address");
     }
-    // The nodes of a demonstration share all of 127.0.0.0/8. If the port is taken there, another
-    // of these nodes has it and is about to end.
+    // Demo nodes share all of 127.0.0.0/8. If the port is in use there, another of them has it and is about to exit.
     let is_shared = address.is_loopback() && !is_on_link(address);
     if !(is_shared && bar == AddressBarReason::PortTaken) {
         give_up(shared, address, bar).await;
@@ -359,7 +358,7 @@ fn is_on_link(address: IpAddr) -> bool {
     !matches!(interface::reachability_error(address), Some(AddAddressError::NoNetwork(_)))
 }
 
-/// Tells the other nodes that this node cannot have an address.
+/// Reports to the cluster that this node cannot serve an address.
 pub(super) async fn give_up(shared: &Shared, address: IpAddr, why: AddressBarReason) {
     let command = Command::AddressBarred { node: shared.node, incarnation: shared.cluster.incarnation(), address, why };
     match shared.commands.propose(&command, PROPOSE).await {
@@ -368,8 +367,8 @@ pub(super) async fn give_up(shared: &Shared, address: IpAddr, why: AddressBarRea
     }
 }
 
-/// Gives up addresses whose interface has been down for a while, so that a node with a working
-/// interface gets them. Without a lease this node does nothing: the others act for it anyway.
+/// Gives up addresses whose interface has been down for a while, so that a node with a working link takes them. Without
+/// a lease this node does nothing, since the others take over anyway.
 async fn leave_unreachable(shared: &Shared, notes: &mut Notes) {
     for address in shared.interfaces.added_addresses() {
         let Some(why) = interface::reachability_error(address) else {
@@ -395,16 +394,15 @@ async fn leave_unreachable(shared: &Shared, notes: &mut Notes) {
     }
 }
 
-/// True if this node's fault is committed and no other node can take the address, so that there is nothing to report.
+/// True if this node's error is committed and no other node can take the address, so that there is nothing to report.
 pub(super) fn is_last_resort(shared: &Shared, row: &AddressRow) -> bool {
     let state = shared.state.read();
     let mut others = state.nodes.values().filter(|node| node.id != shared.node);
     row.trouble.is_some() && others.all(|node| !node.is_serving() || row.barred.contains_key(&node.id))
 }
 
-/// Closes the sockets of addresses that have disappeared from their interface, so that the next
-/// check takes them anew. This happens when an earlier process put them there and this one
-/// could not renew them.
+/// Unbinds addresses that have disappeared from their interface, so that the next pass reacquires them. This happens
+/// when a previous process added them and this one could not renew them.
 async fn leave_vanished(shared: &Shared) {
     let Some(endpoint) = shared.endpoint() else {
         return;
@@ -417,8 +415,8 @@ async fn leave_vanished(shared: &Shared) {
     }
 }
 
-/// Tells operators about ports for TLS or WebSocket that another program has. The address itself is
-/// served, so that it stays here.
+/// Raises alarms for TLS or WebSocket ports that another process occupies. The address itself is still served, so it
+/// stays on this node.
 fn tell_taken(shared: &Shared, known: &mut BTreeMap<SocketAddr, Instant>) {
     let taken = shared.endpoint().map(Endpoint::conflicting_ports);
     let taken = taken.unwrap_or_default();
@@ -440,7 +438,7 @@ fn tell_taken(shared: &Shared, known: &mut BTreeMap<SocketAddr, Instant>) {
     }
 }
 
-/// Tells operators about other machines that use service addresses of this node.
+/// Raises alarms for other hosts that use this node's service addresses.
 fn tell_rivals(shared: &Shared, known: &mut BTreeSet<IpAddr>) {
     let rivals = shared.interfaces.conflicts();
     let conditions = &shared.conditions;
@@ -463,12 +461,11 @@ fn tell_rivals(shared: &Shared, known: &mut BTreeSet<IpAddr>) {
     }
 }
 
-/// Reports which addresses this node can have again, for ever.
+/// Periodically lifts the bars on addresses that this node can serve again.
 pub(crate) async fn recheck_barred(shared: Arc<Shared>) {
-    // For addresses at which a foreign machine answered: the present holder and epoch, and since
-    // when.
+    // For addresses with a conflict: the current holder and epoch, and since when.
     let mut holders: BTreeMap<IpAddr, (Option<NodeId>, u32, Instant)> = BTreeMap::new();
-    // Addresses of other nodes that this node could not have at the last look.
+    // Addresses of other nodes that failed the previous readiness check.
     let mut doubts = BTreeSet::new();
     let mut every = tokio::time::interval(RECONSIDER);
     every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -498,8 +495,8 @@ pub(crate) async fn recheck_barred(shared: Arc<Shared>) {
     }
 }
 
-/// Reports the service addresses of other nodes that this node could not take over. So the others
-/// give them to nodes that can have them, and operators learn it before a node fails.
+/// Reports other nodes' service addresses that this node could not take over, so that they fail over to nodes that can,
+/// and operators find out before a node fails.
 async fn foresee(shared: &Shared, doubts: &mut BTreeSet<IpAddr>) {
     let others: BTreeMap<IpAddr, bool> = {
         let state = shared.state.read();
@@ -515,7 +512,7 @@ async fn foresee(shared: &Shared, doubts: &mut BTreeSet<IpAddr>) {
     };
     doubts.retain(|address| others.contains_key(address));
     for (address, is_routed) in others {
-        // Nodes on one machine share its addresses: one that is here can be had.
+        // Nodes on one host share its addresses, so a local address can always be taken over.
         if address.is_loopback() || interface::is_local_address(address) {
             continue;
         }
@@ -529,14 +526,14 @@ async fn foresee(shared: &Shared, doubts: &mut BTreeSet<IpAddr>) {
             doubts.remove(&address);
             continue;
         };
-        // Rights stay as they are. Anything else may pass by itself, so look twice.
+        // Missing capabilities are permanent. Any other cause may be transient, so it must be seen twice.
         if bar == AddressBarReason::NoRights || !doubts.insert(address) {
             give_up(shared, address, bar).await;
         }
     }
 }
 
-/// Tells the other nodes that this node can have an address again.
+/// Reports to the cluster that this node can serve an address again.
 pub(super) async fn say_free(shared: &Shared, address: IpAddr) {
     let command = Command::AddressFree { node: shared.node, incarnation: shared.cluster.incarnation(), address };
     match shared.commands.propose(&command, PROPOSE).await {
@@ -545,8 +542,7 @@ pub(super) async fn say_free(shared: &Shared, address: IpAddr) {
     }
 }
 
-/// Whether the reason why this node could not have an address is gone. `settled` says that the
-/// address has had the same holder for a while.
+/// Whether the cause of a bar is gone. `is_settled` means that the address has had the same holder for a while.
 async fn can_have(shared: &Shared, row: &AddressRow, why: &AddressBarReason, settled: bool) -> bool {
     let address = row.address;
     let is_reachable = || row.routed || interface::reachability_error(address).is_none();
@@ -564,7 +560,7 @@ async fn can_have(shared: &Shared, row: &AddressRow, why: &AddressBarReason, set
     }
 }
 
-/// Whether the SIP ports are free at an address, which this machine need not have.
+/// Whether the SIP ports are free on an address, which need not be local.
 fn port_is_free(address: IpAddr, ports: SipPorts) -> bool {
     let try_port = |kind: Type, protocol: Protocol, port: u16| -> std::io::Result<()> {
         let at = SocketAddr::new(address, port);
@@ -579,8 +575,8 @@ fn port_is_free(address: IpAddr, ports: SipPorts) -> bool {
     try_port(Type::STREAM, Protocol::TCP, ports.tcp).is_ok() && try_port(Type::DGRAM, Protocol::UDP, ports.udp).is_ok()
 }
 
-/// The first of these addresses that a foreign machine answers for. They are not service
-/// addresses yet. Where the network cannot be asked, no machine answers.
+/// The first of these prospective service addresses that a foreign host answers for. If the network cannot be probed,
+/// there is no conflict.
 pub async fn find_conflict(shared: &Shared, addresses: &[IpAddr]) -> Option<(IpAddr, [u8; 6])> {
     for address in addresses {
         if let Err(AddAddressError::Answers(address, mac)) = shared.interfaces.probe(*address).await {
@@ -590,8 +586,8 @@ pub async fn find_conflict(shared: &Shared, addresses: &[IpAddr]) -> Option<(IpA
     None
 }
 
-/// Reserves the RTP ports of calls that came here with an address. Their legs are resumed one
-/// after the other, and a new caller must not get one of their ports meanwhile.
+/// Reserves the RTP ports of calls that failed over with an address. Their legs are resumed one at a time, and a new
+/// call must not take one of their ports in the meantime.
 fn keep_ports(shared: &Shared, address: IpAddr) {
     let checkpoints: Vec<(LegId, Vec<u8>)> = {
         let state = shared.state.read();
@@ -604,7 +600,7 @@ fn keep_ports(shared: &Shared, address: IpAddr) {
     };
     let port = |(leg, checkpoint): &(LegId, Vec<u8>)| {
         if shared.legs.call_of(*leg).is_some() {
-            // It has its ports by now.
+            // The leg already has its ports.
             return None;
         }
         let checkpoint = Checkpoint::decode(checkpoint, &shared.vault)?;

@@ -1,7 +1,5 @@
-//! ARP and NDP.
-//!
-//! The frames with which machines tell their neighbours which address they have: ARP for IPv4 (RFC 826,
-//! RFC 5227), neighbour discovery for IPv6 (RFC 4861).
+//! Builds and parses the frames that announce and probe addresses: ARP for IPv4 (RFC 826, RFC 5227) and neighbour
+//! discovery for IPv6 (RFC 4861).
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -9,32 +7,32 @@ use socket2::SockFilter;
 
 pub(crate) type Mac = [u8; 6];
 
-/// The machine and the IP address that it claims.
+/// A host's MAC address and the IP address that it claims.
 pub(crate) type AddressClaim = (Mac, IpAddr);
 
 pub(crate) const ARP: u16 = 0x0806;
 pub(crate) const IPV6: u16 = 0x86dd;
-/// Longer than every frame that is of interest here.
+/// Larger than any frame handled here.
 pub(crate) const FRAME_MAX: usize = 128;
 
-/// ICMPv6, as the header of IPv6 names it.
+/// The IPv6 next-header value for ICMPv6.
 const ICMP: u8 = 58;
 const SOLICITATION: u8 = 135;
 const ADVERTISEMENT: u8 = 136;
-/// An Ethernet header and one of IPv6.
+/// The size of the Ethernet and IPv6 headers.
 const HEADERS: usize = 14 + 40;
-/// Every machine of a network (RFC 4291 §2.7.1).
+/// The all-nodes multicast address (RFC 4291 §2.7.1).
 const ALL_NODES: Ipv6Addr = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 1);
 
-/// The frames that announce an address, so that neighbours send to this machine from now on.
+/// Gratuitous ARP or an unsolicited neighbour advertisement, which redirects the address's traffic to this host.
 pub(crate) fn announcements(address: IpAddr, mac: Mac) -> Vec<Vec<u8>> {
     match address {
         IpAddr::V4(address) => vec![arp(address, address, mac, 1), arp(address, address, mac, 2)],
         IpAddr::V6(address) => {
-            // It takes the place of what neighbours know (Override).
+            // The Override flag replaces neighbours' cache entries.
             let mut body = vec![ADVERTISEMENT, 0, 0, 0, 0x20, 0, 0, 0];
             body.extend(address.octets());
-            // Its hardware address.
+            // Target link-layer address option.
             body.extend([2, 1]);
             body.extend(mac);
             vec![icmp((address, ALL_NODES), mac, body)]
@@ -42,14 +40,14 @@ pub(crate) fn announcements(address: IpAddr, mac: Mac) -> Vec<Vec<u8>> {
     }
 }
 
-/// The frame that asks whether a machine has an address, and claims nothing.
+/// A duplicate address detection probe, which does not claim the address.
 pub(crate) fn probe_frame(address: IpAddr, mac: Mac) -> Vec<u8> {
     match address {
         IpAddr::V4(address) => arp(Ipv4Addr::UNSPECIFIED, address, mac, 1),
         IpAddr::V6(address) => {
             let mut body = vec![SOLICITATION, 0, 0, 0, 0, 0, 0, 0];
             body.extend(address.octets());
-            // The machines whose addresses end like this one listen there.
+            // The solicited-node multicast address.
             let [.., a, b, c] = address.octets();
             let low = [0, 0, 0, 1, 0xff, a, b, c];
             let mut group = [0; 16];
@@ -60,14 +58,14 @@ pub(crate) fn probe_frame(address: IpAddr, mac: Mac) -> Vec<u8> {
     }
 }
 
-/// An ARP frame to everybody.
+/// A broadcast ARP frame.
 fn arp(from: Ipv4Addr, address: Ipv4Addr, mac: Mac, operation: u8) -> Vec<u8> {
     const EVERYBODY: Mac = [0xff; 6];
     let mut frame = Vec::with_capacity(42);
     frame.extend(EVERYBODY);
     frame.extend(mac);
     frame.extend(ARP.to_be_bytes());
-    // Ethernet, IPv4, the lengths of their addresses.
+    // Hardware type Ethernet, protocol IPv4, and their address lengths.
     frame.extend([0, 1, 8, 0, 6, 4, 0, operation]);
     frame.extend(mac);
     frame.extend(from.octets());
@@ -77,17 +75,18 @@ fn arp(from: Ipv4Addr, address: Ipv4Addr, mac: Mac, operation: u8) -> Vec<u8> {
     frame
 }
 
-/// A frame with this ICMPv6 message, whose checksum is filled in.
+/// Wraps an ICMPv6 message in a frame and fills in its checksum.
 fn icmp((from, to): (Ipv6Addr, Ipv6Addr), mac: Mac, mut body: Vec<u8>) -> Vec<u8> {
     let sum = !checksum((from.into(), to.into()), ICMP, &body);
     body[2..4].copy_from_slice(&sum.to_be_bytes());
     let mut frame = Vec::with_capacity(HEADERS + body.len());
-    // The hardware address of a group ends like the group (RFC 2464 §7).
+    // A multicast MAC address ends in the low 32 bits of the group address (RFC 2464 §7).
     let [.., a, b, c, d] = to.octets();
     frame.extend([0x33, 0x33, a, b, c, d]);
     frame.extend(mac);
     frame.extend(IPV6.to_be_bytes());
     let length = u8::try_from(body.len()).unwrap_or(u8::MAX);
+    // Receivers discard neighbour discovery messages whose hop limit is not 255 (RFC 4861 §7.1).
     frame.extend([0x60, 0, 0, 0, 0, length, ICMP, 255]);
     frame.extend(from.octets());
     frame.extend(to.octets());
@@ -95,8 +94,8 @@ fn icmp((from, to): (Ipv6Addr, Ipv6Addr), mac: Mac, mut body: Vec<u8>) -> Vec<u8
     frame
 }
 
-/// The sum of a message and what it is sent with (RFC 4443 §2.3, RFC 9293 §3.1), before it is turned
-/// round. `protocol` is its number in the header of IP.
+/// The one's complement sum of a message and its pseudo-header (RFC 4443 §2.3, RFC 9293 §3.1), before the final
+/// inversion. `protocol` is the IP protocol number.
 pub(crate) fn checksum((from, to): (IpAddr, IpAddr), protocol: u8, body: &[u8]) -> u16 {
     let length = u32::try_from(body.len()).unwrap_or(u32::MAX);
     let words = |bytes: &[u8]| -> u32 {
@@ -119,7 +118,7 @@ pub(crate) fn checksum((from, to): (IpAddr, IpAddr), protocol: u8, body: &[u8]) 
     u16::try_from(sum).unwrap_or(u16::MAX)
 }
 
-/// The machine and address from which a frame says it comes.
+/// The MAC and IP address that a frame claims.
 pub(crate) fn parse_claim(frame: &[u8]) -> Option<AddressClaim> {
     let kind = frame.get(12..14)?;
     if kind == ARP.to_be_bytes() {
@@ -128,7 +127,7 @@ pub(crate) fn parse_claim(frame: &[u8]) -> Option<AddressClaim> {
         let address: [u8; 4] = frame.get(28..32)?.try_into().ok()?;
         return (about == [0, 1, 8, 0, 6, 4]).then(|| (mac, IpAddr::from(address)));
     }
-    // A hop limit of 255 proves that it comes from this network (RFC 4861 §7.1.2).
+    // A hop limit of 255 proves that the sender is on-link (RFC 4861 §7.1.2).
     let is_told =
         kind == IPV6.to_be_bytes() && frame.get(20..22)? == [ICMP, 255] && *frame.get(HEADERS)? == ADVERTISEMENT;
     if !is_told {
@@ -141,10 +140,10 @@ pub(crate) fn parse_claim(frame: &[u8]) -> Option<AddressClaim> {
     Some((mac.try_into().ok()?, IpAddr::from(address)))
 }
 
-/// Lets a socket for IPv6 frames hear only neighbours that tell their addresses: the sound of calls
-/// does not reach this process twice.
+/// A socket filter that passes only neighbour advertisements, so that RTP over IPv6 is not delivered to this process
+/// twice.
 pub(crate) fn ndp_filter() -> [SockFilter; 8] {
-    // Instructions of the classic packet filter (bpf(4)): load two bytes or one, compare, return.
+    // Classic BPF opcodes (bpf(4)): load half-word, load byte, jump if equal, return.
     let (half, byte, is, end) = (0x28, 0x30, 0x15, 0x06);
     let at = u32::try_from(HEADERS).unwrap_or(u32::MAX);
     [

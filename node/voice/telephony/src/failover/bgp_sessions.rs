@@ -1,7 +1,7 @@
-//! Finds this machine's BGP sessions by their TCP connections (sock_diag(7)).
+//! Finds this host's BGP sessions by their TCP connections (sock_diag(7)).
 //!
-//! This works with any routing daemon and needs no access to it. A dead daemon has no connection, and a router closes
-//! that of a hung one when BFD expires. It does not show whether the router accepts our routes.
+//! This works with any routing daemon and needs no access to it. A dead daemon has no connection, and the router closes
+//! a hung daemon's connection when BFD expires. It does not show whether the router accepts our routes.
 
 use std::io::{self, Read, Write};
 use std::net::IpAddr;

@@ -1,13 +1,11 @@
-//! The part of a leg that is stored in its row, so that another node can resume it.
+//! The state of a leg that is stored in its row, so that another node can resume it.
 //!
-//! For a caller's leg that is the INVITE without the proof of a password, with our answer if there is
-//! one. The next owner answers it again; a caller who has received the answer before merely acknowledges
-//! it again. For any other leg, and for a caller's leg after its session has changed, it is the
-//! dialog.
+//! For a caller's leg this is the INVITE without credentials, plus our answer if there is one. The next owner sends the
+//! answer again; a caller that has already received it just acknowledges it again. For any other leg, and for a
+//! caller's leg after its session has changed, it is the dialog.
 //!
-//! The descriptions in it may have keys for encrypted sound, and those on which a browser has agreed stand
-//! beside them. Such a checkpoint is sealed before it is proposed, so that neither log nor disk nor backup has a
-//! key that can be read.
+//! The SDP may contain SRTP keys, and a browser's DTLS-SRTP keys are stored alongside. Such a checkpoint is encrypted
+//! before it is proposed, so that no key appears in plaintext in the log, on disk or in a backup.
 
 use std::fmt;
 
@@ -26,18 +24,17 @@ use strowger_sip::transport::Flow;
 /// A longer INVITE is not stored: if the node dies before the call is answered, the call ends.
 const INVITE_MAX: usize = 4_096;
 
-/// The beginnings of lines of a description that have a secret: a key (RFC 4568), and the password with which a
-/// browser proves where its sound comes from (RFC 8839).
+/// Prefixes of SDP lines that contain a secret: an SDES key (RFC 4568) or an ICE password (RFC 8839).
 const SECRETS: [&str; 2] = ["a=crypto:", "a=ice-pwd:"];
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename = "KeptInvite")]
 pub struct StoredInvite {
-    /// The message as it arrived, without the proof that the caller knows a password.
+    /// The message as received, without its authorization headers.
     #[serde(with = "strowger_model::encoding::bytes")]
     pub raw: Vec<u8>,
     pub flow: Flow,
-    /// The epoch in the To tag that we gave it.
+    /// The epoch in our To tag.
     pub epoch: u32,
     /// Our SDP answer, once there is one.
     pub answer: Option<String>,
@@ -53,23 +50,23 @@ pub enum Checkpoint {
 /// The RTP and SRTP state of a leg that its SDP lacks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SrtpCheckpoint {
-    /// How far the encrypted streams of the far end had counted, the latest last.
+    /// The SRTP rollover counters of the far end's streams, most recent last.
     pub rollovers: Vec<Rollover>,
-    /// The keys on which a browser has agreed.
+    /// A browser's DTLS-SRTP keys.
     pub keys: Option<SrtpKeys>,
     /// The quadrant of our RTP sequence numbers ([`strowger_media::sequence`]).
     pub quadrant: u8,
 }
 
-/// A checkpoint with keys or RTP state, as it is sealed.
+/// The plaintext of an encrypted checkpoint, which adds keys and RTP state.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename = "WithKeys")]
 pub struct KeyedCheckpoint {
     checkpoint: Checkpoint,
-    /// How far the encrypted streams of the far end had counted.
+    /// The SRTP rollover counters of the far end's streams.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     rollovers: Vec<Rollover>,
-    /// The keys on which a browser has agreed.
+    /// A browser's DTLS-SRTP keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     keys: Option<KeptKeys>,
     /// The quadrant of our RTP sequence numbers.
@@ -80,9 +77,9 @@ pub struct KeyedCheckpoint {
 #[derive(Serialize, Deserialize)]
 struct KeptKeys {
     suite: String,
-    /// For the packets that we send: the key with the salt behind it.
+    /// The master key and salt for the packets that we send.
     ours: Vec<u8>,
-    /// For the packets that the far end sends.
+    /// The master key and salt for the packets that the far end sends.
     theirs: Vec<u8>,
 }
 
@@ -101,7 +98,7 @@ impl KeptKeys {
         }
     }
 
-    /// `None` for keys of a suite that this program does not know.
+    /// `None` if this version does not support the crypto suite.
     fn keys(&self) -> Option<SrtpKeys> {
         let suite = Suite::from_name(&self.suite)?;
         Some(SrtpKeys {
@@ -113,13 +110,13 @@ impl KeptKeys {
 }
 
 impl StoredInvite {
-    /// Keeps an INVITE; `None` when it is too long.
+    /// `None` if the INVITE is too large to store.
     pub fn from_invite(invite: &IncomingInvite, epoch: u32) -> Option<Self> {
         let raw = without_proof(invite.request().clone());
         (raw.len() <= INVITE_MAX).then(|| Self { raw, flow: invite.flow(), epoch, answer: None })
     }
 
-    /// How often the call may still be passed on (Max-Forwards, RFC 7332 §4), if the caller says so.
+    /// The INVITE's Max-Forwards (RFC 7332 §4), if present.
     pub fn max_forwards(&self) -> Option<u32> {
         match parse(&self.raw).ok()? {
             Message::Request(request) => request.headers.max_forwards(),
@@ -132,8 +129,8 @@ impl StoredInvite {
     }
 }
 
-/// The bytes of a request without the proof of a password. Nobody asks for it again, and each node would
-/// write it several times.
+/// Serialises a request without its credentials. They are never needed again, and every node would write them several
+/// times.
 fn without_proof(mut request: Request) -> Vec<u8> {
     for proof in [HeaderName::Authorization, HeaderName::ProxyAuthorization] {
         request.headers.remove(&proof);
@@ -142,7 +139,7 @@ fn without_proof(mut request: Request) -> Vec<u8> {
 }
 
 impl Checkpoint {
-    /// Reads a row's checkpoint; `None` when it cannot be read.
+    /// Decodes a row's checkpoint; `None` if it is unreadable.
     pub fn decode(bytes: &[u8], vault: &Vault) -> Option<Self> {
         let (checkpoint, _) = Self::decode_with_srtp(bytes, vault)?;
         Some(checkpoint)
@@ -161,7 +158,8 @@ impl Checkpoint {
         Some((whole.checkpoint, encryption))
     }
 
-    /// As a row holds it: sealed if it has keys or a quadrant, which the positional form lacks.
+    /// Encodes the checkpoint for its row. It is encrypted if it has keys or a quadrant, which the positional format
+    /// lacks.
     pub fn encode(self, encryption: SrtpCheckpoint, vault: &Vault) -> Vec<u8> {
         if encryption.keys.is_none() && encryption.quadrant == 0 && !self.has_secrets() {
             return encoding::encode_positional(&self);
@@ -204,7 +202,7 @@ impl Checkpoint {
         }
     }
 
-    /// The dialog, for a node that only has to end it. `None` for a caller who was not answered.
+    /// The dialog, for a node that only has to end it. `None` for an unanswered caller.
     pub fn into_dialog(self, endpoint: &Endpoint, leg: LegId) -> Option<Dialog> {
         match self {
             Self::Dialog(dialog) => Some(*dialog),

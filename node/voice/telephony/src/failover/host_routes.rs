@@ -1,7 +1,7 @@
 //! Routed service addresses in the kernel: the address on `lo`, and a host route that the routing daemon announces.
 //!
-//! The route's metric falls with every move of the address, and `packaging/dist/bird/strowger.conf` sends it as the MED.
-//! Its preferred source is the address itself, which ties the announcement to the address's lifetime.
+//! The route's metric decreases with every move of the address, and `packaging/dist/bird/strowger.conf` sends it as the
+//! MED. Its preferred source is the address itself, which ties the announcement to the address's lifetime.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -99,14 +99,15 @@ impl HostRoutes {
                     continue;
                 }
             };
+            // Without a lease, an expired address may have a new holder, so only one that is still present is renewed.
             if has_lease || matches!(find(netlink, *address, LOOPBACK).await, Ok(Some(_))) {
                 install(netlink, *address, entry).await;
             }
         }
     }
 
-    /// Yields the addresses for which one of their own routers reports a successor, and restores them for emergency
-    /// calls once that route is gone. They keep their old metric, so the successor wins wherever it is reachable.
+    /// Yields addresses whose routers report a newer holder, and restores them for emergency calls once that route is
+    /// gone. They keep their old metric, so the newer holder wins wherever it is reachable.
     pub async fn follow_routers(&self, bgp_peers: &[(IpNet, IpAddr)], has_session: impl Fn(IpAddr) -> bool) {
         let Ok(netlink) = &self.netlink.handle() else {
             return;
@@ -134,7 +135,7 @@ impl HostRoutes {
         }
     }
 
-    /// Removes the rule that a crashed process may have left while the address was still routed.
+    /// Removes the blackhole rule that a crashed process may have left while the address was still routed.
     pub async fn unblock(&self, address: IpAddr) {
         if address.is_ipv6()
             && let Ok(netlink) = &self.netlink.handle()

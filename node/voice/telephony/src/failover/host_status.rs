@@ -1,7 +1,7 @@
-//! Reports this machine's networks, its backups and the free room on its disk to the other nodes.
+//! Reports this host's networks, backup status and free disk space to the cluster.
 //!
-//! `apply` decides what follows from that: which service addresses a site may use, which node
-//! holds them, and whether the exchange takes new work.
+//! `apply` derives the consequences: which service addresses a site may use, which node holds them, and whether the
+//! cluster accepts new work.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,23 +24,20 @@ use crate::survivability::Survivability;
 /// How often the disk is checked. A flood of requests or a large copy fills a disk within
 /// seconds.
 const LOOK: Duration = Duration::from_millis(100);
-/// The same while at least [`PLENTY`] is free: nothing writes that much in between.
+/// The interval while at least [`AMPLE_FREE_BYTES`] are free: nothing writes that much between two checks.
 const LOOK_IN_PEACE: Duration = Duration::from_millis(500);
-/// Free room, in bytes.
 const PLENTY: u64 = 16 << 30;
-/// How often the networks and the note about backups are read.
+/// How often the networks and the backup status are read.
 const REST_LOOK: Duration = Duration::from_secs(2);
 const PROPOSE: Duration = Duration::from_secs(1);
 
 impl Shared {
-    /// True while this node may begin new work: its own disk has room, and so have the disks of a
-    /// majority.
+    /// True while this node may accept new work: its own disk and those of a majority have free space.
     pub fn has_disk_space(&self) -> bool {
         self.disk.state() != DiskStatus::Full && self.state.read().has_disk_quorum()
     }
 }
 
-/// Raises and clears the operator's alarms about the disk.
 fn tell(shared: &Shared, disk: DiskStatus) {
     let conditions = &shared.conditions;
     let free = shared.disk.free_bytes().unwrap_or_default();
@@ -80,6 +77,7 @@ pub async fn run(shared: Arc<Shared>, zone: Option<String>) {
             let noted = task::spawn_blocking(move || backup_status::read(disk.dir()));
             backups = noted.await.unwrap_or_default().truncated();
         }
+        // Pinned addresses need feature level 2, and the zone level 3: older binaries cannot read them.
         let survivor = shared.survivability().filter(|_| shared.state.read().has_level(2));
         let pinned = survivor.map(Survivability::pinned_addresses);
         let host = HostReport {
@@ -110,7 +108,7 @@ pub async fn run(shared: Arc<Shared>, zone: Option<String>) {
     }
 }
 
-/// Waits until the other nodes know this machine's networks, at most `PROPOSE` and one `LOOK`.
+/// Waits until this host's networks are committed, for at most `PROPOSE_TIMEOUT` plus one `POLL_INTERVAL`.
 pub async fn wait_reported(shared: &Shared) {
     let known = || {
         let state = shared.state.read();

@@ -1,19 +1,17 @@
-//! Service addresses on the machine's own interfaces (`takeover = "address"`).
+//! Floating service addresses on the host's interfaces (`takeover = "address"`).
 //!
-//! A service address belongs to no machine. Its holder puts it on the interface of its network,
-//! with a lifetime that the holder keeps renewing, so that the address disappears by itself
-//! when the daemon dies. The holder announces it by gratuitous ARP (RFC 5227 §3) or unsolicited neighbour
-//! advertisements (RFC 4861 §7.2.6), so that phones and routers send to this machine from now on.
+//! A service address is not tied to a host. Its holder adds it to the interface on its network with a lifetime that it
+//! keeps renewing, so the address expires if the daemon crashes. The holder announces it by gratuitous ARP (RFC 5227
+//! §3) or unsolicited neighbour advertisements (RFC 4861 §7.2.6), which redirects phones and routers to this host.
 //!
-//! A holder that is cut off from the majority does not learn that another node got its address.
-//! If it hears another machine announce the address, it gives it up (RFC 5227 §2.4); if it has
-//! a valid lease, it repeats its own announcement instead. Without such an announcement it
-//! keeps the address: perhaps no other node is there, and the audio of its calls goes on.
+//! A holder that is partitioned from the majority does not learn that another node took over its address. If it sees
+//! another host announce the address, it yields it (RFC 5227 §2.4), unless it has a valid lease, in which case it
+//! defends the address with its own announcement. Without such an announcement it retains the address: there may be no
+//! other node, and the audio of its calls continues.
 //!
-//! Before an address is used for the first time, the network is asked whether another machine
-//! has it (RFC 5227 §2.1.1). A node that takes it over does not wait for that, since the last
-//! holder's machine may still answer for a moment. But each holder goes on asking now and then, and
-//! tells of a machine that keeps answering (`rivals`).
+//! Before an address is first used, it is probed for conflicts (RFC 5227 §2.1.1). A failover skips that probe, since
+//! the previous holder may still answer briefly. Instead, each holder probes periodically and reports any host that
+//! keeps answering (`address_conflict`).
 //!
 //! The loopback interface has all of 127.0.0.0/8, so nothing is done there.
 
@@ -43,13 +41,12 @@ use super::address_conflict::AddressConflicts;
 use super::arp_ndp::{ARP, AddressClaim, FRAME_MAX, IPV6, Mac, announcements, ndp_filter, parse_claim, probe_frame};
 use super::netlink::Netlink;
 
-/// How long the kernel keeps an address that its holder does not renew, in seconds. It is
-/// renewed every [`RENEWAL`]; the difference is a reserve for a busy machine.
+/// The kernel lifetime of an address, in seconds. It is renewed every [`RENEWAL_INTERVAL`]; the difference is headroom
+/// for a busy host.
 const LIFETIME_S: u32 = 5;
 pub const RENEWAL: Duration = Duration::from_secs(1);
-/// When a new address is announced. The later announcements are for neighbours that have
-/// meanwhile heard the last holder's machine, which may answer for the address until its
-/// lifetime ends.
+/// When a new address is announced. The later announcements correct neighbours that have since heard from the previous
+/// holder, which may answer for the address until its lifetime expires.
 const ANNOUNCED: [Duration; 5] = [
     Duration::ZERO,
     Duration::from_millis(100),
@@ -57,24 +54,24 @@ const ANNOUNCED: [Duration; 5] = [
     Duration::from_secs(3),
     Duration::from_secs(LIFETIME_S as u64 + 1),
 ];
-/// How often the network is asked whether another machine has an address of this one.
+/// How often held addresses are probed for conflicts.
 pub const QUESTIONS: Duration = Duration::from_secs(10);
 
 #[derive(Debug, thiserror::Error)]
 pub enum AddAddressError {
-    /// No interface that is up reaches its network.
+    /// No local interface is on the address's network.
     #[error(
         "{0} is not in the subnet of any local interface; use service addresses in the nodes' \
          subnet, list their network in routed_networks, or set takeover = \"reinvite\""
     )]
     NoNetwork(IpAddr),
-    /// The interface that reaches its network is down or has no carrier.
+    /// The interface on its network is down or has no carrier.
     #[error("the interface for {0} is down or has no link")]
     LinkDown(IpAddr),
-    /// Another machine answers there.
+    /// Another host answers for the address.
     #[error("IP address conflict: {0} is in use by {1:02x?}")]
     Answers(IpAddr, Mac),
-    /// The daemon may not do it.
+    /// The daemon lacks the required capabilities.
     #[error(
         "{0} is not permitted; the daemon needs the capabilities CAP_NET_ADMIN and CAP_NET_RAW \
          to move addresses"
@@ -101,7 +98,7 @@ impl AddAddressError {
         }
     }
 
-    /// The same reason, as other nodes are told it.
+    /// The reason as reported to the cluster.
     pub fn to_bar(&self) -> AddressBarReason {
         match self {
             Self::NoNetwork(_) => AddressBarReason::NoNetwork,
@@ -120,21 +117,21 @@ struct Nic {
     link: LinkAddr,
 }
 
-/// Addresses asked for, and the machine that answered at each.
+/// Addresses being probed, each with the MAC address that answered, if any.
 type NeighbourProbes = Arc<Mutex<BTreeMap<IpAddr, Option<Mac>>>>;
 
-/// How often the network is asked whether a machine has an address, and the pause after each
-/// time. RFC 5227 waits for seconds, but a running machine answers within milliseconds.
+/// The number of conflict probes, and the pause after each. RFC 5227 waits for seconds, but a running host answers
+/// within milliseconds.
 const PROBES: u32 = 4;
 const PROBE_PAUSE: Duration = Duration::from_millis(75);
 
-/// Claims that were heard and are not judged yet. Further ones are dropped: each is repeated.
+/// Capacity of the queue of unprocessed claims. Overflow is dropped, since claims are repeated.
 const CLAIMS_MAX: usize = 64;
 
-/// The service addresses this process put on interfaces.
+/// The service addresses that this process added to interfaces.
 pub struct Interfaces {
     lifted: Mutex<BTreeMap<IpAddr, Nic>>,
-    /// Addresses given up because another machine announced them.
+    /// Addresses given up because another host announced them.
     yielded: Mutex<BTreeSet<IpAddr>>,
     kernel: tokio::sync::OnceCell<Kernel>,
     heard: mpsc::Sender<AddressClaim>,
@@ -145,7 +142,7 @@ pub struct Interfaces {
 
 struct Kernel {
     netlink: Netlink,
-    /// Takes whole frames.
+    /// A packet socket for sending raw Ethernet frames.
     wire: Arc<Socket>,
 }
 
@@ -180,12 +177,12 @@ impl Default for Interfaces {
 }
 
 impl Interfaces {
-    /// Puts `address` on the interface of its network and announces it.
+    /// Adds `address` to the interface on its network and announces it.
     pub async fn add_address(self: &Arc<Self>, address: IpAddr) -> Result<(), AddAddressError> {
         self.add_address_deferred(address, std::future::ready(())).await
     }
 
-    /// The same, but the address is announced only when `is_ready` has ended.
+    /// Like `add_address`, but announces the address only once `ready` completes.
     pub async fn add_address_deferred(
         self: &Arc<Self>,
         address: IpAddr,
@@ -207,11 +204,10 @@ impl Interfaces {
         Ok(())
     }
 
-    /// Asks the network whether another machine has `address`.
+    /// Probes whether another host has `address`.
     ///
     /// # Errors
-    /// [`AddAddressError::Answers`] if another machine has it, another [`AddAddressError`] if the network
-    /// cannot be asked.
+    /// [`AddAddressError::Conflict`] if so, or another [`AddAddressError`] if the probe cannot be sent.
     pub async fn probe(&self, address: IpAddr) -> Result<(), AddAddressError> {
         let nic = nic_of(address)?;
         let kernel = self.kernel().await?;
@@ -234,7 +230,7 @@ impl Interfaces {
         }
     }
 
-    /// Asks the network whether other machines have addresses of this one. [`Interfaces::watch_conflicts`] hears the answers.
+    /// Sends a conflict probe for each added address. [`Interfaces::watch_conflicts`] handles the replies.
     pub fn probe_all(&self) {
         let Some(kernel) = self.kernel.get() else {
             return;
@@ -246,7 +242,7 @@ impl Interfaces {
         }
     }
 
-    /// Other machines that go on using an address of this one, with their hardware addresses.
+    /// The MAC addresses of hosts that persistently use one of our addresses.
     pub fn conflicts(&self) -> BTreeMap<IpAddr, Mac> {
         let mut rivals = self.rivals.persistent(Instant::now());
         let lifted = self.lifted.lock();
@@ -254,8 +250,7 @@ impl Interfaces {
         rivals
     }
 
-    /// Goes on renewing an address that an earlier process of this node put on an interface, and
-    /// that this process found there and bound.
+    /// Takes over renewing an address that a previous process of this node added, and that this process has bound.
     pub async fn adopt(self: &Arc<Self>, address: IpAddr) {
         let Ok(nic) = nic_of(address) else { return };
         let Ok(kernel) = self.kernel().await else {
@@ -269,7 +264,7 @@ impl Interfaces {
         }
     }
 
-    /// Removes `address` from its interface, if this process put it there.
+    /// Removes `address` from its interface, if this process added it.
     pub async fn remove_address(&self, address: IpAddr) {
         self.yielded.lock().remove(&address);
         let Some(nic) = self.lifted.lock().remove(&address) else {
@@ -293,8 +288,8 @@ impl Interfaces {
         self.yielded.lock().iter().copied().collect()
     }
 
-    /// Renews the lifetimes of the addresses. If an address has disappeared, for example after a
-    /// long pause of the process, it is put back only if `sure` (the node has a valid lease).
+    /// Renews the address lifetimes. An address that has expired, for example after a long process pause, is restored
+    /// only if the node `has_lease`.
     pub async fn renew(&self, sure: bool) {
         let Some(kernel) = self.kernel.get() else {
             return;
@@ -304,6 +299,7 @@ impl Interfaces {
             lifted.iter().map(|(at, nic)| (*at, *nic)).collect()
         };
         for (address, nic) in lifted {
+            // An address that has expired may have a new holder by now.
             if !sure && !matches!(kernel.find(address, nic.index).await, Ok(Some(_))) {
                 continue;
             }
@@ -313,8 +309,8 @@ impl Interfaces {
         }
     }
 
-    /// Removes addresses that an earlier process of this node put on interfaces and that this node
-    /// does not hold now: those of `ours` that have a lifetime.
+    /// Removes addresses that a previous process of this node added and that it no longer holds: those in
+    /// `service_addresses` that have a finite lifetime.
     pub async fn remove_stale(&self, ours: &BTreeSet<IpAddr>, held: &BTreeSet<IpAddr>) {
         let stale: Vec<(IpAddr, Nic)> =
             ours.difference(held).filter_map(|address| Some((*address, nic_of(*address).ok()?))).collect();
@@ -326,6 +322,7 @@ impl Interfaces {
         };
         for (address, nic) in stale {
             if let Ok(Some(message)) = kernel.find(address, nic.index).await
+                // An address without a lifetime was configured statically, and is not ours to remove.
                 && has_lifetime(&message)
             {
                 info!(%address, "removed a stale service address left by a previous process");
@@ -350,18 +347,18 @@ impl Interfaces {
         };
         match removed {
             Ok(()) => info!(%address, "service address removed from interface"),
-            // The address disappears by itself when its lifetime ends.
+            // The address expires at the end of its lifetime anyway.
             Err(error) => {
                 debug!(%address, %error, "cannot remove service address; it expires shortly")
             }
         }
     }
 
-    /// Announces the address to the neighbours several times, as long as it is here.
+    /// Announces the address repeatedly, for as long as it remains on the interface.
     async fn announce(self: Arc<Self>, address: IpAddr) {
         let began = tokio::time::Instant::now();
         for after in ANNOUNCED {
-            // Even a timer that is due would keep the calls silent for a millisecond or two.
+            // Even an expired timer would delay the calls' audio by a millisecond or two.
             if !after.is_zero() {
                 tokio::time::sleep_until(began + after).await;
             }
@@ -398,7 +395,7 @@ impl Interfaces {
             let (four, six) = (socket(ARP)?, socket(IPV6)?);
             six.attach_filter(&ndp_filter()).map_err(refused("listening for ARP/NDP"))?;
             let wire = Arc::clone(&four);
-            // Their own threads: tokio waits for no sockets of this kind.
+            // Dedicated threads, because tokio has no async wrapper for packet sockets.
             for (name, ear) in [("arp", four), ("neighbours", six)] {
                 let (heard, asked) = (self.heard.clone(), Arc::clone(&self.asked));
                 std::thread::Builder::new()
@@ -411,15 +408,14 @@ impl Interfaces {
         self.kernel.get_or_try_init(open).await
     }
 
-    /// Decides, for ever, what to do when another machine announces an address of this one. `sure`
-    /// says whether this node's lease is valid.
+    /// Handles other hosts' claims to our addresses: defends the address with a valid lease, and yields it otherwise.
     pub async fn watch_conflicts(&self, sure: impl Fn() -> bool) {
         let mut claims = self.claims.lock().await;
         while let Some((mac, address)) = claims.recv().await {
             let Some(nic) = self.lifted.lock().get(&address).copied() else {
                 continue;
             };
-            // A machine with two interfaces in one network answers with both.
+            // A host with two interfaces on one network answers on both.
             if nic.mac == mac || is_own(mac) {
                 continue;
             }
@@ -427,7 +423,7 @@ impl Interfaces {
                 debug!(%address, "another host announced a service address held by this node");
                 self.rivals.record_claim(address, mac, Instant::now());
                 self.say(address, nic);
-                // If both machines are sure, they must not flood the network.
+                // Rate-limited, in case both hosts defend the address.
                 tokio::time::sleep(Duration::from_millis(100)).await;
             } else if self.lifted.lock().remove(&address).is_some() {
                 warn!(%address, "another node announced this service address; releasing it");
@@ -438,7 +434,7 @@ impl Interfaces {
     }
 }
 
-/// Reads what neighbours say on all interfaces, until nothing takes in the claims any more.
+/// Reads ARP and NDP frames from all interfaces until the claims channel closes.
 fn listen_on(mut socket: &Socket, heard: &mpsc::Sender<AddressClaim>, asked: &NeighbourProbes) {
     let mut frame = [0; FRAME_MAX];
     while !heard.is_closed() {
@@ -448,17 +444,17 @@ fn listen_on(mut socket: &Socket, heard: &mpsc::Sender<AddressClaim>, asked: &Ne
                     if let Some(answered) = asked.lock().get_mut(&claim.1) {
                         *answered = Some(claim.0);
                     }
-                    // A full channel loses a claim that will be repeated.
+                    // A claim dropped by a full channel will be repeated.
                     let _ = heard.try_send(claim);
                 }
             }
-            // For example, an interface went down. Reading goes on when it is back.
+            // For example, an interface went down. Reading resumes when it is back.
             Err(_) => std::thread::sleep(RENEWAL),
         }
     }
 }
 
-/// True for the hardware address of an interface of this machine.
+/// True for the MAC address of a local interface.
 fn is_own(mac: Mac) -> bool {
     let mut interfaces = getifaddrs().into_iter().flatten();
     interfaces.any(|one| {
@@ -478,12 +474,12 @@ pub fn is_this_machine(source: IpAddr) -> bool {
     source.is_loopback() || is_local_address(source)
 }
 
-/// Why this machine cannot reach the network of `address`, when it cannot.
+/// Why this host cannot reach the network of `address`; `None` if it can.
 pub fn reachability_error(address: IpAddr) -> Option<AddAddressError> {
     nic_of(address).err()
 }
 
-/// The interface that reaches the network of `address`.
+/// The interface on the network of `address`.
 fn nic_of(address: IpAddr) -> Result<Nic, AddAddressError> {
     let all = getifaddrs().map_err(|error| AddAddressError::of("listing interfaces", &error.into()))?;
     let all: Vec<_> = all.collect();
@@ -510,7 +506,7 @@ fn nic_of(address: IpAddr) -> Result<Nic, AddAddressError> {
     Ok(Nic { index, mac, link })
 }
 
-/// The length of the prefix that is a single address.
+/// The prefix length of a host route.
 pub(super) fn whole(address: IpAddr) -> u8 {
     if address.is_ipv4() { 32 } else { 128 }
 }
@@ -524,8 +520,8 @@ pub(super) async fn put(handle: &Handle, address: IpAddr, index: u32) -> Result<
     lifetime.ifa_valid = LIFETIME_S;
     let message = request.message_mut();
     if address.is_ipv6() {
-        // The last holder's machine may still answer for it, so the kernel must not ask. And no other
-        // program of this machine is to call from it.
+        // Skip DAD, since the previous holder may still answer. Deprecate the address, so that other local processes do
+        // not select it as their source.
         message.header.flags = AddressHeaderFlags::Nodad;
         lifetime.ifa_preferred = 0;
     }

@@ -1,5 +1,5 @@
-//! The duties of this node in the cluster: those of [`strowger_actors::membership`], working out
-//! opening hours ahead, and sending no SIP without a lease.
+//! This node's cluster jobs: those of [`strowger_actors::membership`], precomputing business hours, and suspending SIP
+//! without a lease.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -19,16 +19,16 @@ use super::witness::{LastServerGrace, has_live_server, yield_leadership};
 use crate::Shared;
 use crate::limits;
 
-/// How often the reason why this node may not come up is repeated in the log.
+/// How often to log again why this node cannot enter service.
 const TELL_AGAIN: Duration = Duration::from_secs(60);
-/// How often it is checked whether a node without a lease has one again.
+/// The poll interval while the node has no lease.
 const LEASE_AWAITED: Duration = Duration::from_millis(20);
-/// The same while only the lease of the voters is missing, which takes a second at most.
+/// The poll interval while only the voters' lease is missing, which lasts at most a second.
 const ECHO_AWAITED: Duration = Duration::from_millis(2);
-/// How often a lease that still lasts is checked.
+/// The poll interval while the lease is valid.
 const LEASE_LOOK: Duration = Duration::from_millis(50);
 
-/// This node's place in its cluster.
+/// Implements [`Membership`] for this node's cluster handle.
 struct Member(Cluster);
 
 impl Membership for Member {
@@ -55,8 +55,7 @@ impl Membership for Member {
     fn expired_incarnation(&self, node: NodeId) -> Option<u64> {
         match self.0.liveness(node.0) {
             Liveness::Dead { incarnation, certain: true } => Some(incarnation),
-            // Leases belong to a node, not to an incarnation. 0 means: no incarnation of it holds
-            // one.
+            // Leases belong to a node, not to an incarnation. 0 means that none of its incarnations holds one.
             Liveness::Dead { certain: false, .. } => Some(0),
             Liveness::Alive { .. } | Liveness::Suspect { .. } => None,
         }
@@ -129,16 +128,16 @@ async fn membership(shared: Arc<Shared>, cluster_duties: ClusterJobs) {
         systemd::report_alive(WatchdogCheck::Cluster);
         tokio::select! {
             _ = applied.changed(), if catches_up => {}
-            // If this reader falls behind it loses events, but no state: it checks again at once.
+            // A lagging receiver loses events but no state, since it rechecks immediately.
             _ = events.recv() => {}
             () = tokio::time::sleep_until(beat::aligned_deadline(LOOK)) => {}
         }
     }
 }
 
-/// As leader, works out opening hours for further days before the known ones run out.
+/// On the leader, extends the precomputed business hours before they run out.
 async fn hours(shared: Arc<Shared>, wakes: WakeHub) {
-    // A step of the date wakes this too.
+    // A wall-clock step also triggers this.
     let mut changed = wakes.cluster();
     let mut every = tokio::time::interval(limits::HOURS_LOOK);
     every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -176,8 +175,8 @@ async fn hours(shared: Arc<Shared>, wakes: WakeHub) {
     }
 }
 
-/// Sends no SIP without a lease, and sends again with one. Audio goes on, except to phones that
-/// exchange audio with another node by now.
+/// Suspends SIP sending while the node has no lease. RTP continues, except to phones that now exchange audio with
+/// another node.
 async fn lease(shared: Arc<Shared>) {
     let mut quiet = false;
     // A node that has just started has had no lease to lose.
@@ -188,10 +187,11 @@ async fn lease(shared: Arc<Shared>) {
         let left = shared.cluster.lease_remaining();
         let valid = !left.is_zero() || shared.cluster.lease_valid();
         let survivor = shared.survivability().inspect(|survivor| survivor.set_lease_valid(valid));
-        // A silent party of an emergency call has not moved to another node, and must go on hearing.
+        // A silent party of an emergency call has not moved to another node, and must keep receiving audio.
         let no_emergency = || survivor.is_none_or(|survivor| survivor.pinned_addresses().is_empty());
         shared.engine.set_ownership_uncertain(left.is_zero() && no_emergency());
         if let Some(endpoint) = shared.endpoint() {
+            // `now` was read before `remaining`, so a pause in between can only shorten the send lease.
             endpoint.set_send_lease(now + left, shared.cluster.lease_revalidations());
         }
         shared.silent.set_quorum(valid, std::time::Instant::now());
@@ -212,7 +212,7 @@ async fn lease(shared: Arc<Shared>) {
                 info!("lease acquired: SIP sending enabled");
             }
         }
-        // Its end is not missed: a lease that ends soon is waited for.
+        // If the lease expires before the next poll, wake exactly at its expiry.
         if !valid {
             tokio::time::sleep(LEASE_AWAITED).await;
         } else if left.is_zero() {

@@ -1,8 +1,8 @@
-//! Orphaned legs: the far ends of calls that were lost with their node, or that were ringing
-//! when it died. The node named by `State::orphaned_leg_owner` ends them and reports their final answers.
+//! Orphaned legs: the far ends of calls that were lost with their node, or were ringing when it failed. The node
+//! selected by `State::orphaned_leg_owner` tears them down and reports their final responses.
 //!
-//! Level-triggered: the rows say which far ends are still to be told. If one is told twice, by
-//! another node or after a restart, it answers 481 and no harm is done.
+//! Level-triggered: the rows list the legs that still need a teardown. A duplicate, from another node or after a
+//! restart, is harmless: the far end responds with 481.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -30,22 +30,20 @@ use crate::signalling::{caller_id, leg_events};
 use crate::trunk::carrier::{self, InviteRoute};
 use crate::trunk::routing;
 
-/// Without a wake-up, look this often.
+/// The poll interval without a wake-up.
 const LOOK: Duration = Duration::from_secs(1);
-/// The same while an address is still being bound.
+/// The poll interval while an address is still being bound.
 const LOOK_SOON: Duration = Duration::from_millis(20);
-/// Far ends told at once. The rest follow after [`LOOK_SOON`], so that there is room for the
-/// answers.
+/// Legs torn down per batch. The rest follow after [`FAST_POLL_INTERVAL`], which leaves capacity for the responses.
 const TOLD_AT_ONCE: usize = 256;
-/// Answers that arrive within this time are reported together.
+/// Responses that arrive within this window are reported together.
 const GATHER: Duration = Duration::from_millis(10);
-/// Orphaned legs in one report.
+/// Maximum legs per report.
 const REPORTED_AT_ONCE: usize = 1_024;
-/// How long one report may take, and the pause before it is repeated.
 const PROPOSE: Duration = Duration::from_secs(1);
 const AGAIN: Duration = Duration::from_millis(100);
 
-/// Ends the orphaned legs that are this node's to end, for ever.
+/// Continuously tears down the orphaned legs assigned to this node.
 pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     let mut changed = wakes.cluster();
     loop {
@@ -59,7 +57,7 @@ pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     }
 }
 
-/// Ends the orphaned legs that are due. True when more are due soon.
+/// Tears down the orphaned legs that are due. True if more are due soon.
 pub fn end_due_legs(shared: &Arc<Shared>) -> bool {
     let mut told = shared.told.lock();
     if told.is_empty() && shared.state.read().orphaned_legs.is_empty() {
@@ -126,6 +124,7 @@ fn tell(shared: &Arc<Shared>, row: OrphanedLegRow, address: IpAddr) {
                 let trunk = row.trunk.clone().map(|name| (row.tenant.clone(), name));
                 dialog.flow = dialog.request_flow(routing::router(&shared, trunk.as_ref()).as_ref());
                 let credentials = trunk.and_then(|trunk| carrier::credentials(&shared, &trunk));
+                // The next epoch gives the BYE a CSeq above any that the failed node may have used.
                 let (epoch, q850) = (row.epoch + 1, row.cause.q850);
                 let moved = (dialog, sent_by);
                 let ended = endpoint.end_moved_dialog(moved, epoch, q850, credentials.as_ref());
@@ -139,7 +138,7 @@ fn tell(shared: &Arc<Shared>, row: OrphanedLegRow, address: IpAddr) {
     }
 }
 
-/// Refuses a caller who was never answered: the node that was to do it died first.
+/// Rejects a caller whose node failed before answering.
 fn refuse(shared: &Arc<Shared>, row: &OrphanedLegRow, kept: &StoredInvite, address: IpAddr) {
     let Some(endpoint) = shared.endpoint() else {
         return;
@@ -159,8 +158,8 @@ fn refuse(shared: &Arc<Shared>, row: &OrphanedLegRow, kept: &StoredInvite, addre
     on_ended(shared, row.leg);
 }
 
-/// Cancels what still rings at the contact `uri`, over the connection that its phone has made since. The first CANCEL
-/// was lost with the old connection, and a phone that rings on may be busy for the next INVITE.
+/// Cancels any INVITE still ringing at the contact `uri`, over its phone's new connection. The first CANCEL was lost
+/// with the old connection, and a phone that keeps ringing may reject the next INVITE as busy.
 pub fn resend_cancel(shared: &Arc<Shared>, uri: &str, connection: Flow) {
     let rows: Vec<OrphanedLegRow> = {
         let state = shared.state.read();
@@ -173,17 +172,17 @@ pub fn resend_cancel(shared: &Arc<Shared>, uri: &str, connection: Flow) {
     }
 }
 
-/// Cancels the INVITE of a former owner that this node has failed to continue.
+/// Cancels a previous owner's INVITE that this node failed to resume.
 pub fn cancel_inherited(shared: &Arc<Shared>, call: &CallRow, leg: &LegRow) {
     let row = shared.state.read().orphaned_leg_row(call, leg, Cause::NODE_LOST);
     cancel(shared, &row, call.address, None);
 }
 
-/// Cancels an INVITE that was not answered: the way it went, or over a new `connection`. Its final answer is reported when
-/// it arrives.
+/// Cancels an unanswered INVITE, along its original route or over a new `connection`. Its final response is reported
+/// when it arrives.
 fn cancel(shared: &Arc<Shared>, row: &OrphanedLegRow, address: IpAddr, connection: Option<Flow>) {
     let Some((endpoint, target)) = shared.endpoint().zip(row.target.as_ref()) else {
-        // The caller's INVITE was too long to be stored: there is nothing to answer.
+        // The caller's INVITE was too large to store, so there is nothing to respond to.
         return;
     };
     let Some(uri) = Uri::parse(&target.uri) else {
@@ -203,8 +202,8 @@ fn cancel(shared: &Arc<Shared>, row: &OrphanedLegRow, address: IpAddr, connectio
         shown = carrier::trunk_caller_id(shared, &trunk, shown);
         way = way.via_trunk(shared, &trunk, row.address, draw);
     }
-    // The path on which the INVITE was sent. Its node may have known that the first address does
-    // not answer, and have taken another one.
+    // The flow on which the INVITE was sent. Its node may have skipped an unresponsive first address, so the others are
+    // tried too.
     let Some((flow, others)) = way.flows.split_first() else {
         return;
     };
@@ -212,6 +211,7 @@ fn cancel(shared: &Arc<Shared>, row: &OrphanedLegRow, address: IpAddr, connectio
     to.params.clear();
     to.headers.clear();
     endpoint.cancel_orphaned(&OrphanedInvite {
+        // The INVITE's own epoch, because a CANCEL must match its Call-ID, tag and branch (RFC 3261 §9.1).
         token: LegToken { index: row.leg.index(), n: row.leg.n(), epoch: row.epoch },
         target: way.uri,
         route: way.route,
@@ -236,16 +236,16 @@ pub fn credentials(shared: &Shared, leg: LegId) -> Option<Credentials> {
     carrier::credentials(shared, &trunk)
 }
 
-/// The far end of an orphaned leg has given its final answer.
+/// Handles the final response from the far end of an orphaned leg.
 pub fn on_ended(shared: &Shared, leg: LegId) {
     if shared.state.read().orphaned_legs.contains_key(&leg) {
-        // If there is no room, the far end's next repetition is reported, or the row is deleted by
-        // its deadline. While no majority takes the report, the far end may repeat its answer.
+        // If the channel is full, the far end's next retransmission is reported, or the row expires at its deadline.
+        // The far end may retransmit while there is no quorum to commit the report.
         let _ = shared.released.try_send(leg);
     }
 }
 
-/// Reports final answers, several at a time, for ever.
+/// Commits the final responses in batches.
 pub async fn report_ended(shared: Arc<Shared>, mut released: Inbox<mpsc::Receiver<LegId>>) {
     while let Some(first) = released.recv().await {
         tokio::time::sleep(GATHER).await;
@@ -257,8 +257,7 @@ pub async fn report_ended(shared: Arc<Shared>, mut released: Inbox<mpsc::Receive
         }
         let command = Command::Released { legs: legs.clone() };
         loop {
-            // Without a majority nobody takes the report. Then the rows are deleted by their
-            // deadlines.
+            // Without quorum the report cannot commit, and the rows expire at their deadlines instead.
             let waited = {
                 let state = shared.state.read();
                 legs.iter().any(|leg| state.orphaned_legs.contains_key(leg))

@@ -1,9 +1,7 @@
-//! SIP messages between nodes: a message for a leg that another node owns goes to that node,
-//! a message that must leave from an address held by another node goes to the holder, and so does
-//! a new call that came just before the address moved.
+//! Relays SIP messages between nodes: a message for a leg goes to the leg's owner, and a message that must be sent from
+//! another node's address goes to the holder, as does a new call that arrived just before its address moved.
 //!
-//! Forwarding is unconfirmed, like a datagram: SIP repeats what is lost. A message is forwarded
-//! once only.
+//! Forwarding is unacknowledged, like a datagram: SIP retransmits what is lost. A message is forwarded at most once.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -23,28 +21,28 @@ use tracing::debug;
 use crate::Shared;
 use crate::audio::quality::PeerQualityReport;
 
-/// First byte of every message of telephony between nodes.
+/// The first byte of every telephony message between nodes.
 pub const MARK: u8 = b'S';
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "Forward")]
 pub enum PeerRelayMessage {
-    /// Take this message in for one of your legs.
+    /// A received message for one of the recipient's legs.
     TakeIn {
         token: LegToken,
         flow: Flow,
         /// The message as received.
         raw: Vec<u8>,
     },
-    /// Send this message from an address that you hold.
+    /// A message to send from an address that the recipient holds.
     Send { flow: Flow, bytes: Vec<u8> },
-    /// Take in the INVITE of a new call: it came to an address that you hold now.
+    /// The INVITE of a new call, received on an address that the recipient now holds.
     Admit {
         flow: Flow,
         /// The message as received.
         raw: Vec<u8>,
     },
-    /// So sound these legs of mine.
+    /// Audio quality of the sender's legs.
     Sound { legs: Vec<PeerQualityReport> },
 }
 
@@ -52,19 +50,17 @@ pub fn leg_of(token: LegToken) -> LegId {
     LegId::from_parts(token.index, token.n)
 }
 
-/// How often a leg is looked for that this node does not know yet, and the pause in between.
+/// Polls for a leg that this node does not know yet.
 const LOOKS: u32 = 20;
-/// The same for a leg that is being resumed, if the sender uses a connection, and for an address
-/// that is being bound.
+/// Polls for a leg that is being resumed, if the transport is reliable, and for an address that is being bound.
 const LOOKS_MAX: u32 = 500;
 const LOOK_AGAIN: Duration = Duration::from_millis(10);
 
-/// Forwards a message for a leg that is not here to the node that owns the call.
+/// Forwards a message for a non-local leg to the node that owns the call.
 ///
-/// If this node owns the leg but does not have it yet, the message waits. That happens when a
-/// quick peer answers before this node has applied the call's entry, or sends a request before
-/// this node has resumed the leg of a dead owner. Only messages with tokens of this cluster can
-/// wait.
+/// If this node owns the leg but does not have it yet, the message is held. That happens when a fast peer responds
+/// before this node has applied the call's log entry, or sends a request before this node has resumed a failed owner's
+/// leg. Only messages with this cluster's tokens are held.
 pub fn forward_to_owner(shared: &Arc<Shared>, token: LegToken, raw: &[u8], flow: Flow) -> bool {
     let leg = leg_of(token);
     let raw = raw.to_vec();
@@ -72,6 +68,7 @@ pub fn forward_to_owner(shared: &Arc<Shared>, token: LegToken, raw: &[u8], flow:
         Some(owner) if owner != shared.node => {
             return send(shared, owner, &PeerRelayMessage::TakeIn { token, flow, raw });
         }
+        // The leg's log entry is applied and no call has the leg, so there is nothing to wait for.
         None if token.index <= shared.state.read().meta.index => return false,
         // The leg is being resumed here, or this node has not applied its call yet.
         Some(_) | None => {}
@@ -80,14 +77,14 @@ pub fn forward_to_owner(shared: &Arc<Shared>, token: LegToken, raw: &[u8], flow:
     true
 }
 
-/// Takes a message in as soon as its leg is here. On a connection the message would never be
-/// repeated. With `may_forward`, it goes to another node if that one owns the leg by then.
+/// Delivers a message as soon as its leg exists here, since a reliable transport would never retransmit it. With
+/// `may_forward`, it is forwarded if another node owns the leg by then.
 async fn wait_for_leg(shared: Arc<Shared>, token: LegToken, (flow, raw): (Flow, Vec<u8>), may_forward: bool) {
     let Some(endpoint) = shared.endpoint() else {
         return;
     };
     let leg = leg_of(token);
-    // A phone often answers before this node has learned that it is called.
+    // A phone often responds before this node has applied the call's log entry.
     let applied = shared.cluster.wait_applied(token.index);
     let _ = tokio::time::timeout(LOOK_AGAIN * LOOKS, applied).await;
     for look in 1..=LOOKS_MAX {
@@ -101,8 +98,8 @@ async fn wait_for_leg(shared: Arc<Shared>, token: LegToken, (flow, raw): (Flow, 
                 return;
             }
             Some(_) | None if look < LOOKS => {}
-            // Resuming thousands of legs takes time. Until then no phone may be told that its
-            // call is unknown. A datagram needs no waiting: it is repeated.
+            // Resuming thousands of legs takes time, and no phone may get a 481 meanwhile. UDP messages can be dropped,
+            // since they are retransmitted.
             Some(_) if is_live(&shared, leg) => {
                 if flow.protocol == Protocol::Udp {
                     return;
@@ -111,12 +108,12 @@ async fn wait_for_leg(shared: Arc<Shared>, token: LegToken, (flow, raw): (Flow, 
             Some(_) | None => break,
         }
     }
-    // The endpoint answers a request for a leg that does not exist anywhere.
+    // If the leg exists nowhere, the endpoint rejects the request.
     endpoint.inject(&raw, flow);
 }
 
-/// Takes in a new call as soon as this node has the call's address and can answer from it. The
-/// sender may know earlier that it moved here.
+/// Admits a new call as soon as this node holds and has bound its address. The sender may learn of the move before this
+/// node does.
 async fn admit_when_held(shared: Arc<Shared>, endpoint: Endpoint, flow: Flow, raw: Vec<u8>) {
     let address = flow.local.ip();
     for _ in 0..LOOKS_MAX {
@@ -133,7 +130,7 @@ async fn admit_when_held(shared: Arc<Shared>, endpoint: Endpoint, flow: Flow, ra
 pub fn is_failover_pending(shared: &Shared, call_id: &str) -> bool {
     let caller = {
         let state = shared.state.read();
-        // Every new call asks, so that only calls that have moved are looked at.
+        // This runs for every new call, so only calls that have moved are searched.
         let mut moved = state.moved_calls();
         let call = moved.find(|call| {
             let mut caller = call.caller().into_iter();
@@ -145,13 +142,15 @@ pub fn is_failover_pending(shared: &Shared, call_id: &str) -> bool {
     caller.is_some_and(|leg| signals(leg) != Some(true))
 }
 
-/// True when the call of this leg is certainly over, as far as this node knows.
+/// True if this node is certain that the leg's call has ended.
 pub fn is_call_ended(shared: &Shared, token: LegToken) -> bool {
+    // A missing leg proves nothing if its log entry is not applied yet, or if the state may be stale for lack of a
+    // lease.
     token.index <= shared.state.read().meta.index && !is_live(shared, leg_of(token)) && shared.cluster.lease_valid()
 }
 
-/// True while a call has this leg and the leg has not ended. A leg that was only ringing when
-/// its node died has ended, whatever its phone sends afterwards.
+/// True while the leg belongs to a call and has not ended. A leg that was only ringing when its node failed has ended,
+/// whatever its phone sends afterwards.
 fn is_live(shared: &Shared, leg: LegId) -> bool {
     let state = shared.state.read();
     let mut calls = state.calls.values();
@@ -163,9 +162,9 @@ fn owner_of(shared: &Shared, leg: LegId) -> Option<NodeId> {
     state.call_of_leg(leg).map(|call| call.owner)
 }
 
-/// Forwards bytes to the node that holds the address from which they must be sent. If no node
-/// holds it any more, as after a death with `takeover = "reinvite"`, they leave from an address of
-/// this node: a peer that is not behind a NAT takes them all the same.
+/// Forwards a message to the node that holds its source address. If no node holds it any more, as after a node failure
+/// with `takeover = "reinvite"`, it is sent from one of this node's addresses, which a peer that is not behind NAT
+/// still accepts.
 pub fn forward_to_holder(shared: &Shared, flow: Flow, bytes: Bytes) -> bool {
     let holder = shared.state.read().holder(flow.local.ip());
     match holder {
@@ -184,9 +183,8 @@ pub fn forward_to_holder(shared: &Shared, flow: Flow, bytes: Bytes) -> bool {
     }
 }
 
-/// Forwards a new call to the node that holds its address now; there it is admitted as if it had
-/// come there at once, but not forwarded again. False when no other node is known to hold the
-/// address.
+/// Forwards a new call to the current holder of its address, which admits it as if received directly but never forwards
+/// it again. False if no other node is known to hold the address.
 pub fn forward_to_new_holder(shared: &Shared, flow: Flow, raw: &[u8]) -> bool {
     let holder = shared.state.read().holder(flow.local.ip());
     let raw = raw.to_vec();
@@ -206,7 +204,7 @@ pub(crate) fn send(shared: &Shared, to: NodeId, forward: &PeerRelayMessage) -> b
     }
 }
 
-/// Takes in a message from another node. False when it is not a telephony message.
+/// Handles a message from another node. False if it is not a telephony message.
 pub fn handle_peer_message(shared: &Arc<Shared>, body: &[u8]) -> bool {
     let Some((&MARK, body)) = body.split_first() else {
         return false;
@@ -217,6 +215,7 @@ pub fn handle_peer_message(shared: &Arc<Shared>, body: &[u8]) -> bool {
     match encoding::decode(body) {
         // A leg that has moved here may not be resumed yet.
         Ok(PeerRelayMessage::TakeIn { token, flow, raw }) if endpoint.leg(token).is_none() => {
+            // Never forwarded again: two nodes that disagree about the owner would bounce it between them.
             task::spawn(wait_for_leg(Arc::clone(shared), token, (flow, raw), false));
         }
         Ok(PeerRelayMessage::TakeIn { flow, raw, .. }) => endpoint.inject(&raw, flow),

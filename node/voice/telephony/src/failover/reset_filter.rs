@@ -61,6 +61,7 @@ pub(crate) async fn remove(shared: &Shared) {
 /// Replaces this node's table in one transaction.
 async fn replace(shared: &Shared, addresses: &[IpAddr]) -> Result<(), String> {
     let table = format!("table inet strowger_{}", shared.node.0);
+    // `delete` fails for a missing table, so it is added first.
     let mut script = format!("add {table}\ndelete {table}\n");
     let (ports, seconds) = (shared.ports, 2 * RENEWAL.as_secs());
     for (family, kind, is_ipv4) in [("ip", "ipv4_addr", true), ("ip6", "ipv6_addr", false)] {

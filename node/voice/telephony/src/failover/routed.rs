@@ -1,5 +1,5 @@
-//! Keeps routed service addresses alive, and hands over those that the network does not deliver to this node: it has
-//! no BGP session, or its address hook fails.
+//! Renews routed service addresses, and hands over those that the network does not deliver to this node because it has
+//! no BGP session or its address hook fails.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -25,7 +25,7 @@ use crate::Shared;
 const POLL: Duration = Duration::from_millis(100);
 /// A holder reports later than the standby nodes, so that nothing moves when all of them lose the same router.
 const HOLDER_DELAY: Duration = Duration::from_millis(250);
-/// The interval between two reports of one fault.
+/// The minimum interval between two reports of the same failure.
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 
 impl HookOwner for Weak<Shared> {
@@ -34,7 +34,7 @@ impl HookOwner for Weak<Shared> {
     }
 
     fn on_acquired(&self, address: IpAddr) {
-        // Only now do the phones' replies reach this machine.
+        // Only now do the phones' replies reach this host.
         if let Some(shared) = self.upgrade() {
             task::spawn(stale_connections::reset_connections(shared, address));
         }
@@ -68,7 +68,7 @@ async fn follow_routers(shared: &Shared, sessions: &mut BgpSessions) {
     shared.host_routes.follow_routers(&config.bgp_peers, has_session).await;
 }
 
-/// Raises the BGP alarms, and reports which addresses this node cannot attract.
+/// Raises the BGP alarms, and reports the addresses whose traffic cannot reach this node.
 pub(crate) async fn monitor(shared: Arc<Shared>, wakes: WakeHub) {
     let (mut site, mut cluster) = (wakes.site(), wakes.cluster());
     let mut sessions = BgpSessions::new(BGP_PORT);
@@ -121,13 +121,13 @@ fn fault_of(shared: &Shared, row: &AddressRow, unannounced: &[IpAddr]) -> Option
     if unannounced.contains(&row.address) {
         return Some(AddressBarReason::NoBgpSession);
     }
-    // An address without a holder has nothing to lose by another attempt.
+    // Retrying is harmless for an address without a holder.
     let has_failed = row.holder.is_some() && shared.address_hook.has_failed(row.address);
     has_failed.then_some(AddressBarReason::HookFailed)
 }
 
-/// True if a fault of `ipv6` counts for its IPv4 address too, because only that can move the pair to a node that
-/// serves both. It ends once this node is barred from `ipv6`, so that the node stays a standby for IPv4.
+/// True if a failure of `ipv6` also counts for its IPv4 address, because only that can move the pair to a node that
+/// serves both. This ends once this node is barred from `ipv6`, so that it remains a standby for IPv4.
 fn moves_pair(shared: &Shared, ipv4: &AddressRow, ipv6: &AddressRow) -> bool {
     if ipv6.follows != Some(ipv4.address) || ipv6.membership.is_some() || ipv6.barred.contains_key(&shared.node) {
         return false;
@@ -142,7 +142,7 @@ fn moves_pair(shared: &Shared, ipv4: &AddressRow, ipv6: &AddressRow) -> bool {
     !has_emergency && others.any(|node| !ipv4.barred.contains_key(&node.id) && !ipv6.barred.contains_key(&node.id))
 }
 
-/// True if the row says that this node lacks a BGP session or a working hook.
+/// True if the row records that this node lacks a BGP session or a working hook.
 fn is_reported(shared: &Shared, row: &AddressRow) -> bool {
     let kept = row.trouble.as_ref().filter(|_| row.holder == Some(shared.node));
     matches!(kept.or(row.barred.get(&shared.node)), Some(AddressBarReason::NoBgpSession | AddressBarReason::HookFailed))
@@ -193,7 +193,8 @@ fn check_sessions(shared: &Shared, sessions: &mut BgpSessions, rows: &[AddressRo
     missing
 }
 
-/// With several networks, one router's session would hide the loss of another's.
+/// Warns about an address without a `bgp_peers` entry: with several networks, one router's session would mask the loss
+/// of another's.
 fn warn_unassigned(shared: &Shared, announced: &[IpAddr]) {
     let peers = &shared.routing.bgp_peers;
     let unassigned = announced.iter().find(|address| !peers.iter().any(|(network, _)| network.contains(*address)));

@@ -1,14 +1,14 @@
-//! Lets phones notice that their connection died with another node.
+//! Resets phones' connections to a failed node.
 //!
-//! A phone over TCP, TLS or WebSocket is called over the connection that it has made. If the machine at
-//! the other end dies, nothing tells the phone: it notices only when it sends something next, perhaps
-//! minutes later, and nobody can call it until then. So the next holder of the service address sends it an
-//! empty TCP segment from the address and port of the lost connection, with sequence numbers outside the window. The
-//! phone answers with the numbers that it expects (RFC 9293 §3.10.7.4). This machine has no such connection
-//! and resets it (§3.5.2), so the phone can re-register at once. Some, such as baresip, wait for their next refresh.
+//! A TCP, TLS or WebSocket phone is called over the connection that it opened. If the host at the other end crashes,
+//! the phone does not notice until it next sends, perhaps minutes later, and is unreachable until then. The next holder
+//! of the service address therefore sends it an empty, out-of-window TCP segment from the lost connection's address and
+//! port. The phone responds with the sequence numbers that it expects (RFC 9293 §3.10.7.4). This host has no such
+//! connection and resets it (§3.5.2), so the phone can re-register immediately. Some, such as baresip, wait for their
+//! next refresh.
 //!
-//! The connections are known from the registrations. A segment for a connection that is gone at the phone
-//! as well does no harm. Some NATs drop segments outside the window: phones behind them notice later.
+//! The connections are taken from the registrations. A segment for a connection that the phone has also closed is
+//! harmless. Some NATs drop out-of-window segments, so phones behind them notice later.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -26,24 +26,25 @@ use tracing::{debug, info};
 use super::arp_ndp::checksum;
 use crate::{Shared, legs};
 
-/// When phones are told, counted from when their address is announced. The later times are for those that have
-/// not connected again: a segment may be lost, or the last holder's machine may still get the answer.
+/// When the segments are sent, relative to the address announcement. The retries are for phones that have not
+/// reconnected: a segment may be lost, or the reply may still reach the previous holder.
 const SENT_AFTER: [Duration; 3] = [Duration::ZERO, Duration::from_secs(1), Duration::from_secs(3)];
-/// One more time for a routed address: the first reply may arrive before the routers have converged.
+/// An extra attempt for a routed address: the first reply may be sent before the routers have converged.
 const CONVERGED_AFTER: Duration = Duration::from_millis(250);
-/// Segments between two pauses: 2,000 a second, so that not all phones of a large site register at once.
+/// Segments per burst. The resulting 2,000 per second keeps the phones of a large site from all registering
+/// simultaneously.
 const BURST: usize = 20;
 const PAUSE: Duration = Duration::from_millis(10);
 
 const HEADER: usize = 20;
 const TCP: u8 = 6;
-/// The instruction of a socket filter that returns a constant: how many bytes of a packet are kept.
+/// The BPF opcode that returns a constant: the number of packet bytes to accept.
 const BPF_RET_K: u16 = 0x06;
 
-/// A connection: our address and port, and those of the phone.
+/// A connection's local and remote socket addresses.
 type Ends = (SocketAddr, SocketAddr);
 
-/// Tells the phones that were connected to this address, which has just been announced here.
+/// Resets the stale connections to an address that this node has just announced.
 pub async fn reset_connections(shared: Arc<Shared>, address: IpAddr) {
     let began = Instant::now();
     let mut schedule = BTreeSet::from(SENT_AFTER);
@@ -63,7 +64,7 @@ pub async fn reset_connections(shared: Arc<Shared>, address: IpAddr) {
         if lost.is_empty() {
             return;
         }
-        // A node without a lease sends nothing: another one may have the address by now.
+        // A node without a lease must not send, since another node may hold the address by now.
         if endpoint.is_quiet() {
             continue;
         }
@@ -89,7 +90,7 @@ pub async fn reset_connections(shared: Arc<Shared>, address: IpAddr) {
     }
 }
 
-/// The connections to this address over which phones are registered.
+/// The connection-oriented flows of the registrations on this address.
 fn registered(state: &State, address: IpAddr) -> Vec<Flow> {
     let bindings = state.registrations.values().flat_map(|row| &row.bindings);
     let own = bindings.filter(|binding| {
@@ -100,11 +101,11 @@ fn registered(state: &State, address: IpAddr) -> Vec<Flow> {
     own.map(|binding| legs::to_sip_flow(&binding.flow)).collect()
 }
 
-/// A socket that sends TCP segments from this address as they are given to it.
+/// Opens a raw TCP socket bound to this address.
 fn open(address: IpAddr) -> io::Result<Socket> {
     let own = SocketAddr::new(address, 0);
     let socket = Socket::new(Domain::for_address(own), Type::RAW, Some(Protocol::TCP))?;
-    // It only sends. Without this filter it would get a copy of every segment that arrives here.
+    // The socket is send-only. Without this filter it would receive a copy of every inbound segment.
     let nothing = SockFilter::new(BPF_RET_K, 0, 0, 0);
     socket.attach_filter(&[nothing])?;
     socket.bind(&own.into())?;
@@ -114,17 +115,17 @@ fn open(address: IpAddr) -> io::Result<Socket> {
 
 fn send(socket: &Socket, (from, mut to): Ends) -> io::Result<()> {
     let segment = segment((from, to));
-    // The port stands in the segment; a raw IPv6 socket would read the port of the address as a protocol number.
+    // The port is in the segment; a raw IPv6 socket would interpret the address's port as a protocol number.
     to.set_port(0);
     socket.send_to(&segment, &to.into()).map(drop)
 }
 
-/// An empty segment (RFC 9293 §3.1) with the flag ACK, and zero as sequence and acknowledgment number.
+/// An empty ACK segment (RFC 9293 §3.1) with sequence and acknowledgment numbers of zero.
 fn segment((from, to): Ends) -> [u8; HEADER] {
     let mut segment = [0; HEADER];
     segment[..2].copy_from_slice(&from.port().to_be_bytes());
     segment[2..4].copy_from_slice(&to.port().to_be_bytes());
-    // The length of the header in words of four bytes, and the flag.
+    // Data offset in 32-bit words, and the ACK flag.
     segment[12..14].copy_from_slice(&[5 << 4, 0x10]);
     let sum = !checksum((from.ip(), to.ip()), TCP, &segment);
     segment[16..18].copy_from_slice(&sum.to_be_bytes());
@@ -158,7 +159,7 @@ mod tests {
         let own = server.local_addr().expect("bound");
         let mut phone = TcpStream::connect(own).expect("it listens");
         let (lost, remote) = server.accept().expect("the phone has connected");
-        // Our end vanishes without a word, as with its machine.
+        // Close our end without a FIN or RST, as in a host crash.
         if let Err(why) = setsockopt(&lost, sockopt::TcpRepair, &1) {
             strowger_tests::prerequisite::missing(format!("root, for TCP_REPAIR ({why})"));
             return;

@@ -1,7 +1,7 @@
-//! A witness hands leadership to a server, and is slow to declare the last one down.
+//! A witness transfers leadership to a server, and delays declaring the last server down.
 //!
-//! When only the link between two sites fails, a leading witness would keep both up, although neither can relay SIP or
-//! copy recordings to the other. A leading server declares the other site down and takes its calls.
+//! If only the link between two sites fails, a witness leader would keep both up, although neither can relay SIP or
+//! replicate recordings to the other. A server leader declares the other site down and takes over its calls.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -13,7 +13,7 @@ use tracing::info;
 use crate::Shared;
 
 const POLL: Duration = Duration::from_millis(500);
-/// Lets the failover finish that made this node the leader.
+/// Allows the failover that made this node leader to finish.
 const SETTLE_TIME: Duration = Duration::from_secs(2);
 /// Every transfer pauses commits, so a server that cannot lead is not tried constantly.
 const RETRY_INTERVAL: Duration = Duration::from_secs(15);

@@ -11,7 +11,7 @@ use strowger_supervisor::task;
 
 use crate::Shared;
 
-/// Packages come and go without a restart.
+/// Rechecked periodically, because packages can be installed or removed without a restart.
 const INTERVAL: Duration = Duration::from_secs(50);
 
 pub(crate) async fn run(shared: Arc<Shared>, wakes: WakeHub) {

@@ -22,7 +22,7 @@ use crate::Shared;
 
 /// Long enough for a leader election.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(8);
-/// Characters of a T.30 station ID.
+/// Maximum length of a T.30 station ID.
 const STATION_ID_MAX: usize = 20;
 
 pub(crate) struct FaxTransfer {
@@ -89,6 +89,7 @@ impl FaxTransfer {
         };
         match (committed, outcome) {
             (Ok(()), Ok((modem, link, _))) => {
+                // Only after the commit, so that the sender never sees success for a fax that was not stored.
                 let _ = Message::Stored.send(&link);
                 modem.wait();
             }

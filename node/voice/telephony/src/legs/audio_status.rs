@@ -1,4 +1,4 @@
-//! The sound of all legs of this node: who talks with whom, and who is not heard.
+//! Media status of this node's legs: which are bridged, and which send no audio.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -12,8 +12,8 @@ use super::{LegEntry, LegTable};
 use crate::audio::allowed_hosts::{FarEndTrust, ReturnRoutability};
 use crate::audio::quality::{OneWayAudio, PeerQualityReport};
 
-/// The leg with whose far end that of `leg` talks. `None` unless both have answered, and each hears the
-/// other and nobody else.
+/// The leg that `leg` is in conversation with. `None` unless both have answered and each receives only the other's
+/// audio.
 fn talks_with(legs: &HashMap<LegId, Box<LegEntry>>, leg: LegId) -> Option<LegId> {
     let entry = legs.get(&leg)?;
     let partner = entry.sound.partner()?;
@@ -23,12 +23,11 @@ fn talks_with(legs: &HashMap<LegId, Box<LegEntry>>, leg: LegId) -> Option<LegId>
     is_talk.then_some(partner)
 }
 
-/// Nobody hangs up because of something heard within this time. A caller who hangs up so soon after
-/// somebody has answered did so before, and the two messages have crossed.
+/// Shorter than human reaction time: a hangup this soon after the answer was decided before it, and the two messages
+/// crossed.
 const HEARD_MIN: Duration = Duration::from_millis(100);
 
-/// Something has come from the far end of a leg: sound, a key, or a report about our sound. If it is a stranger, the
-/// call may wait for that.
+/// Handles RTP, DTMF or an RTCP report from a leg's far end. A guest's call may be waiting for this.
 pub(crate) fn on_media_received(shared: &Shared, leg: LegId) {
     let stranger = shared.legs.with_entry(leg, |entry| {
         let is_first = !std::mem::replace(&mut entry.is_heard_of, true);
@@ -39,7 +38,7 @@ pub(crate) fn on_media_received(shared: &Shared, leg: LegId) {
     }
 }
 
-/// A caller has acknowledged our answer. If the caller is known by an address alone, the call may wait for that.
+/// Handles the caller's ACK. The call may be waiting for it if the caller is identified only by address.
 pub(super) fn on_ack(shared: &Shared, leg: LegId) {
     let waits = shared.with_call(leg, |_, call| (call.leg_awaiting_ack() == Some(leg)).then_some(call.id));
     if let Some((call, call_registry)) = waits.zip(shared.call_registry()) {
@@ -48,8 +47,7 @@ pub(super) fn on_ack(shared: &Shared, leg: LegId) {
 }
 
 impl LegTable {
-    /// True if that has come from the far end of a leg which a call may wait for: anything at all from somebody who has
-    /// proved nothing, and the ACK of our answer from anybody else.
+    /// True once the far end is confirmed: by any media from an unauthenticated caller, and by the ACK from any other.
     pub(super) fn is_confirmed(&self, leg: LegId) -> bool {
         let heard = self.with_entry(leg, |entry| match entry.far.proof {
             FarEndTrust::Nothing => entry.is_heard_of,
@@ -60,8 +58,8 @@ impl LegTable {
         heard.unwrap_or_default()
     }
 
-    /// True for a caller who has hung up now, just when the only others in the call have answered. If
-    /// somebody has been there for longer, the caller has talked.
+    /// True if the caller hung up just as the only other parties answered. If any of them answered earlier, there was a
+    /// conversation.
     pub(super) fn hung_up_at_answer(&self, caller: LegId, others: &[LegId], now: Instant) -> bool {
         let legs = self.legs.lock();
         let is_caller = legs.get(&caller).is_some_and(|entry| entry.incoming);
@@ -75,7 +73,7 @@ impl LegTable {
         is_caller && there.next().is_some_and(is_new) && there.all(is_new)
     }
 
-    /// The leg with whose far end this one talks over the relay, without anybody else.
+    /// The single leg that this one is relayed to, if neither is in a mix.
     pub(super) fn sole_peer(&self, leg: LegId) -> Option<LegId> {
         let legs = self.legs.lock();
         let other = talks_with(&legs, leg)?;
@@ -83,7 +81,7 @@ impl LegTable {
         (!is_mixed(&leg) && !is_mixed(&other)).then_some(other)
     }
 
-    /// Notes which far ends are missed. Returns the talks with sound in one direction only.
+    /// Flags silent far ends, and returns the calls with one-way audio.
     pub fn detect_one_way_audio(&self, now: Instant) -> Vec<OneWayAudio> {
         let mut legs = self.legs.lock();
         let doubtful = legs.iter().filter(|(_, entry)| entry.sound.needs_check());
@@ -98,6 +96,7 @@ impl LegTable {
         }
         let one_way = talks.into_iter().filter_map(|(leg, partner)| {
             let (entry, other) = (legs.get(&leg)?, legs.get(&partner)?);
+            // If neither side sends RTP, the audio is not one-way.
             if other.sound.is_quiet() {
                 return None;
             }
@@ -116,7 +115,7 @@ impl LegTable {
         known.collect()
     }
 
-    /// Those with other figures than when this was asked last.
+    /// The legs whose statistics have changed since the last call.
     pub fn take_quality_updates(&self, now: Instant) -> Vec<PeerQualityReport> {
         let mut legs = self.legs.lock();
         let new = legs.iter_mut().filter_map(|(leg, entry)| {

@@ -1,13 +1,12 @@
-//! Notices callers whose phone has died before the talk. It cannot cancel its call any more, and the
-//! party that answers would hear nothing.
+//! Detects callers whose phone has failed before the call is connected. Such a phone cannot send a CANCEL, and the
+//! answering party would hear only silence.
 //!
-//! While a call rings, the phone of its caller is asked by OPTIONS. That goes only to phones that have
-//! proved their password and have said what they take: the INVITE of a stranger may have a forged
-//! source, and a machine that follows a script expects no question. Silence counts only after an answer in
-//! the same call: some phones, and firewalls before them, leave OPTIONS without an answer all the time.
+//! While a call rings, the caller's phone is probed with OPTIONS. Only digest-authenticated phones that advertise their
+//! supported methods are probed: a guest's INVITE may have a spoofed source, and a scripted UA does not expect the
+//! request. A timeout counts only after an earlier response in the same call, because some phones and firewalls never
+//! answer OPTIONS.
 //!
-//! When the call is answered, a phone acknowledges that at once. One that does not, and sends no audio
-//! either, is gone.
+//! A phone acknowledges the answer immediately. One that sends neither an ACK nor RTP is considered dead.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -32,27 +31,25 @@ use crate::signalling::options;
 
 /// How often the callers are checked.
 const LOOK: Duration = Duration::from_secs(1);
-/// A caller who waits for an answer is asked after this time first. Many calls are answered or refused
-/// by then.
+/// Delay before the first probe. Many calls are answered or rejected by then.
 const ASK_FIRST: Duration = Duration::from_secs(3);
-/// Time from one question to the next. It is longer than a phone is waited for that does not answer.
+/// Longer than the time spent waiting for an unresponsive phone, so that probes do not overlap.
 const ASK_AGAIN: Duration = Duration::from_secs(13);
-/// A phone that does not answer for this long is gone. It is asked again and again meanwhile, so neither
-/// lost packets nor a short break of its network end a call.
+/// A phone that does not respond for this long is dead. It is retried meanwhile, so neither packet loss nor a brief
+/// network outage ends a call.
 const GONE_AFTER: Duration = Duration::from_secs(10);
-/// Pause before a phone is asked again that has not answered.
+/// Delay before an unanswered probe is retried.
 const PAUSE: Duration = Duration::from_millis(500);
-/// How long the ACK of an answer may be missing while no audio comes either. Our answer has been sent
-/// four times by then.
+/// How long to wait for the ACK if no RTP arrives either. Our 200 OK has been sent four times by then.
 const ACK_MAX: Duration = Duration::from_secs(5);
 
-/// When something is due for each of some legs.
+/// The next due time of each tracked leg.
 #[derive(Default)]
 pub(super) struct ProbeSchedule(HashMap<LegId, Instant>);
 
 impl ProbeSchedule {
-    /// Those of these legs for which it is due: `first` after they came, and then every `again`. Others
-    /// than these are forgotten.
+    /// Returns the legs that are due: `first` after they appear, then every `interval`. Legs not in `legs` are
+    /// forgotten.
     pub(super) fn due(
         &mut self,
         legs: impl Iterator<Item = LegId>,
@@ -72,11 +69,12 @@ impl ProbeSchedule {
 }
 
 impl LegTable {
-    /// The legs of callers who have proved their password, have offered a session, and have come so far.
+    /// The legs of digest-authenticated callers that sent an SDP offer and are in this state.
     fn callers(&self, contact: ReturnRoutability) -> Vec<(LegId, Leg)> {
         let legs = self.legs.lock();
         let is_caller = |entry: &LegEntry| {
             let known = !entry.far.may_be_spoofed() && entry.far.contact == contact;
+            // With a delayed offer, the SDP answer is in the ACK, so missing RTP is no second sign of failure.
             entry.incoming && !entry.ended && known && entry.offer.sdp.is_some()
         };
         let callers = legs.iter().filter(|(_, entry)| is_caller(entry));
@@ -85,7 +83,7 @@ impl LegTable {
     }
 }
 
-/// Looks for callers whose phone is gone, for ever.
+/// Continuously checks for callers whose phone is dead.
 pub async fn watch_callers(shared: Arc<Shared>) {
     let (mut questions, mut acks) = (ProbeSchedule::default(), ProbeSchedule::default());
     let mut every = beat::aligned_interval(LOOK);
@@ -93,7 +91,7 @@ pub async fn watch_callers(shared: Arc<Shared>) {
         shared.legs.wait_non_empty().await;
         every.tick().await;
         if shared.endpoint().is_none_or(Endpoint::is_quiet) {
-            // This node may send nothing now, so no answer is missing.
+            // This node may not send, so a missing response proves nothing.
             questions = ProbeSchedule::default();
             acks = ProbeSchedule::default();
             continue;
@@ -113,7 +111,7 @@ pub async fn watch_callers(shared: Arc<Shared>) {
         let legs = answered.iter().map(|(leg, _)| *leg);
         let due = acks.due(legs, now, (ACK_MAX, LOOK));
         for (leg, sip) in answered {
-            // An overloaded engine reports nothing, and the next round asks again.
+            // An overloaded engine reports nothing, and the next round retries.
             if due.contains(&leg) && packets_received(&shared, leg).await == Some(0) {
                 info!(%leg, "no ACK or RTP from the caller; ending the leg");
                 log_leg_error(leg, sip.end_as_lost());
@@ -122,7 +120,7 @@ pub async fn watch_callers(shared: Arc<Shared>) {
     }
 }
 
-/// Asks the phone of a caller whose call rings, and ends the call if it is gone.
+/// Probes a ringing caller's phone, and ends the call if it is dead.
 async fn ask(shared: Arc<Shared>, leg: LegId, dialog: Dialog) {
     let began = Instant::now();
     while began.elapsed() < GONE_AFTER {
@@ -147,17 +145,17 @@ async fn ask(shared: Arc<Shared>, leg: LegId, dialog: Dialog) {
     }
 }
 
-/// True if the far end of a dialog has answered a question.
+/// Sends one OPTIONS, and returns whether the far end responded.
 async fn is_there(shared: &Arc<Shared>, dialog: &Dialog) -> bool {
     let (target, flow) = (dialog.remote_target.clone(), dialog.flow);
     let status = options::probe_one(shared, target, &dialog.route_set, flow).await;
-    // A phone may say 503 because it is busy. Only without a connection do we say that in its place.
+    // A busy phone may send 503 itself. We generate one locally only if there is no connection.
     let stands = || shared.endpoint().is_some_and(|one| one.is_flow_alive(&flow));
     status.is_some_and(|status| is_reachable(status) || (status == 503 && stands()))
 }
 
-/// True if an answer to our question would arrive here. Without its lease this node sends nothing, and at
-/// an address of another node the answer is lost: then silence proves nothing.
+/// True if a response to our probe would reach this node. Without a lease it sends nothing, and a response to another
+/// node's address is lost, so a timeout would prove nothing.
 fn hears_answers(shared: &Shared, dialog: &Dialog) -> bool {
     let ours = dialog.flow.local.ip();
     let hears = |one: &Endpoint| !one.is_quiet() && one.bound_for(ours).is_some();
@@ -186,7 +184,7 @@ mod tests {
 
     #[test]
     fn dead_phone_of_a_caller_is_noticed_within_half_a_minute() {
-        // It dies right after it has answered a question.
+        // Worst case: the phone fails right after answering a probe.
         let last_question = Duration::from_millis(1_500) + PAUSE;
         let waited = GONE_AFTER + last_question;
         assert!(waited < ASK_AGAIN);

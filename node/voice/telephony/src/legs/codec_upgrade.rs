@@ -21,13 +21,13 @@ use crate::audio::session::MediaSession;
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 const ATTEMPTS: u32 = 8;
 
-/// True if a caller who has offered these codecs may be upgraded later. Emergency calls are left alone.
+/// True if a caller who has offered these codecs may be upgraded later. Emergency calls are never upgraded.
 pub(super) fn is_possible(shared: &Shared, terms: &MediaPolicy, offered: &[Codec]) -> bool {
     offered.iter().any(|codec| codec.is_wideband() && terms.accepted_codecs().contains(codec))
         && shared.state.read().calls.get(&terms.call).is_some_and(|call| call.emergency.is_none())
 }
 
-/// Begins the upgrade if a leg has just completed a caller's first bridge.
+/// Starts the upgrade if a leg has just completed a caller's first bridge.
 pub(super) fn on_bridged(shared: &Arc<Shared>, leg: LegId) {
     let Some(other) = shared.legs.sole_peer(leg) else {
         return;

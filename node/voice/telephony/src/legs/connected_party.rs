@@ -1,8 +1,7 @@
-//! Tells far ends that a call rings, and phones of the house with whom they are connected: in the
-//! INVITE, in our responses, and later in an UPDATE.
+//! Signals ringing to far ends, and the connected party's identity to internal phones: in the INVITE, in our responses,
+//! and later in an UPDATE.
 //!
-//! `core` knows the party and the name that the site gives it. The name of a customer is read from the
-//! customer's row here.
+//! The state machine supplies the party and its configured name. A customer's name is read from the customer row here.
 
 use strowger_model::call::{CallRow, LegRole, PresentedCallerId};
 use strowger_model::crm::customer::read_customer;
@@ -16,7 +15,7 @@ use crate::signalling::caller_id;
 use crate::trunk::carrier;
 
 impl NodeLegs {
-    /// Tells a caller that it rings, with the audio of `early` if the caller can hear it.
+    /// Signals ringing to a caller, with early media from `early` if the caller may receive it.
     pub(super) fn ring(&self, leg: LegId, early: Option<LegId>) {
         let Some(sip) = self.shared.legs.sip_leg(leg) else {
             return;
@@ -36,7 +35,7 @@ impl NodeLegs {
     }
 }
 
-/// The caller as the far end of a leg is shown it that is about to be called.
+/// The caller ID to present on a leg that is about to be called.
 pub(super) fn caller_id_for(shared: &Shared, call: &CallRow, leg: LegId, role: &LegRole) -> PresentedCallerId {
     let (party, mask) = {
         let state = shared.state.read();
@@ -45,7 +44,7 @@ pub(super) fn caller_id_for(shared: &Shared, call: &CallRow, leg: LegId, role: &
         (peer.unwrap_or_else(|| state.ringing_party_id(call, role)), Mask::for_phone(&state, call, role))
     };
     let mut shown = named(shared, &call.tenant, &party, &mask);
-    // A carrier takes no masked number, so an agent on an outside number gets it withheld.
+    // Carriers do not accept a masked number, so it is withheld from an agent on an external number.
     shown.hidden |= call.leg(leg).is_some_and(|row| {
         row.external.is_some() && !Mask::for_phone(&shared.state.read(), call, &row.role).shows_numbers()
     });
@@ -56,7 +55,7 @@ pub(super) fn caller_id_for(shared: &Shared, call: &CallRow, leg: LegId, role: &
     shown
 }
 
-/// Tells a phone of the house with whom it is connected now, unless it knows.
+/// Sends the connected party's identity to an internal phone if it has changed.
 pub(super) fn update_identity(shared: &Shared, leg: LegId) {
     let Some(call) = shared.legs.call_of(leg) else {
         return;
@@ -89,8 +88,8 @@ pub(super) fn update_identity(shared: &Shared, leg: LegId) {
     }
 }
 
-/// Names the conference room to the phone of an extension that comes to its own one, or is there when
-/// another node takes the leg over: the phone passes others on to it.
+/// Advertises the conference focus to an extension that joins its personal room, or is in it during a failover. The
+/// phone transfers other parties to that URI.
 pub(super) fn set_conference_focus(shared: &Shared, leg: LegId) {
     let call = shared.legs.call_of(leg);
     let number = {
@@ -104,7 +103,7 @@ pub(super) fn set_conference_focus(shared: &Shared, leg: LegId) {
     }
 }
 
-/// A party with the name that is kept with the customer, if it is one.
+/// A party's masked caller ID, with the customer's name if it is a customer.
 fn named(shared: &Shared, tenant: &TenantId, party: &PresentedParty, mask: &Mask) -> PresentedCallerId {
     let mut shown = party.shown.clone();
     let number = mask.redact_text(&party.shown.number).into_owned();

@@ -1,7 +1,7 @@
 //! Trunk legs that keep ringing across a failover.
 //!
-//! The INVITE is sent with the former owner's Call-ID, tag, CSeq and branch. A carrier that has it repeats its last
-//! response (RFC 3261 §17.2.1) and ignores the new SDP offer, so a re-INVITE follows the ACK.
+//! The INVITE is sent with the previous owner's Call-ID, tag, CSeq and branch. A carrier that already has it
+//! retransmits its last response (RFC 3261 §17.2.1) and ignores the new SDP offer, so a re-INVITE follows the ACK.
 
 use std::time::Instant;
 
@@ -13,7 +13,7 @@ use crate::Shared;
 use crate::failover::orphaned_legs;
 
 impl NodeLegs {
-    /// Retransmits the INVITE, also that of a leg that is to end: its CANCEL needs the transaction. False until the
+    /// Retransmits the INVITE, even for a leg that is about to end, whose CANCEL needs the transaction. False until the
     /// service address is bound.
     pub(super) fn continue_invite(&self, call: &CallRow, row: &LegRow) -> bool {
         let (shared, leg) = (&self.shared, row.id);
@@ -28,13 +28,14 @@ impl NodeLegs {
         }
         self.send_invite(call, leg);
         if shared.legs.sip_leg(leg).is_none() {
+            // The INVITE could not be sent, but the previous owner's may still be ringing at the carrier.
             orphaned_legs::cancel_inherited(shared, call, row);
         }
         true
     }
 }
 
-/// True while the carrier may hold the former owner's SDP offer.
+/// True while the carrier may hold the previous owner's SDP offer.
 pub(super) fn has_stale_offer(shared: &Shared, leg: LegId) -> bool {
     shared.legs.with_entry(leg, |entry| entry.has_stale_offer) == Some(true)
 }
@@ -53,7 +54,7 @@ pub(super) fn on_answered(shared: &Shared, leg: LegId) -> bool {
     prepared == Some(true)
 }
 
-/// Sends that re-INVITE.
+/// Sends a continued leg's re-INVITE once its answer is acknowledged.
 pub(super) fn on_ack_sent(shared: &Shared, leg: LegId) {
     let is_due = shared.legs.with_entry(leg, |entry| entry.answered && std::mem::take(&mut entry.has_stale_offer));
     if is_due == Some(true) {

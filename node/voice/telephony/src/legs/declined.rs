@@ -1,6 +1,5 @@
-//! Somebody declines a call at one phone, or the phone sends it to a number that leads nowhere, while another phone of
-//! the same person has not even said that it got the call: that one is unplugged, and the caller does not wait for it
-//! any longer.
+//! Aborts unresponsive forks once a user declines a call on one phone, or redirects it to an invalid number. A phone of
+//! the same user that has sent no provisional response is presumably unplugged, so the caller should not wait for it.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -14,30 +13,30 @@ use strowger_supervisor::task;
 use super::super::Shared;
 use super::log_leg_error;
 
-/// A phone that is there has sent 100 or 180 by then.
+/// A reachable phone sends 100 or 180 within this time.
 const HEARD_WITHIN: Duration = Duration::from_millis(500);
 
-/// A phone has refused its call with this status. If a person did that, phones that say nothing stop ringing.
+/// Handles a rejected INVITE. If the status means that the user declined, aborts the unresponsive forks.
 pub(super) fn on_rejected(shared: &Arc<Shared>, leg: LegId, status: u16) {
     if matches!(status, 486 | 600 | 603) {
         give_up_silent(shared, leg, Duration::ZERO);
     }
 }
 
-/// A phone has sent its call on to another number. If nobody rings there, phones that say nothing stop ringing.
+/// Handles a redirect. Aborts the unresponsive forks unless the redirect target is ringing.
 pub(super) fn on_redirected(shared: &Arc<Shared>, leg: LegId) {
-    // The state knows by then whom the other number rings.
+    // The delay lets the state machine resolve the redirect target first.
     give_up_silent(shared, leg, HEARD_WITHIN);
 }
 
-/// Ends the calls to other phones of the same party that say nothing, after `pause` at the earliest.
+/// Aborts the same party's other forks that have not responded, after at least `min_delay`.
 fn give_up_silent(shared: &Arc<Shared>, leg: LegId, pause: Duration) {
     for (other, sip, began) in others(shared, leg) {
         let shared = Arc::clone(shared);
         task::spawn(async move {
             let rest = HEARD_WITHIN.saturating_sub(began.elapsed());
             tokio::time::sleep(rest.max(pause)).await;
-            // Without its lease this node sends nothing, so that the silence proves nothing.
+            // A node without a lease sends nothing, so a missing response proves nothing.
             if shared.cluster.lease_valid() && !rings_elsewhere(&shared, other) {
                 log_leg_error(other, sip.abort_if_no_response());
             }
@@ -45,7 +44,7 @@ fn give_up_silent(shared: &Arc<Shared>, leg: LegId, pause: Duration) {
     }
 }
 
-/// True while somebody rings to whom another phone of the same extension has sent the call.
+/// Whether the call is ringing at a target that another phone of this extension redirected it to.
 fn rings_elsewhere(shared: &Shared, leg: LegId) -> bool {
     let is_forwarded = shared.with_call(leg, |_, call| {
         let role = &call.leg(leg)?.role;
@@ -54,7 +53,7 @@ fn rings_elsewhere(shared: &Shared, leg: LegId) -> bool {
     is_forwarded == Some(true)
 }
 
-/// The other legs to phones of the same party, and when their calls were sent.
+/// The other alerting legs to the same party, with their start times.
 fn others(shared: &Shared, leg: LegId) -> Vec<(LegId, Leg, Instant)> {
     let rung: Option<Vec<LegId>> = shared.with_call(leg, |_, call| {
         let own = call.legs.iter().find(|row| row.id == leg).map(|row| &row.role);

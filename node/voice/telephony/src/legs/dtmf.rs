@@ -1,16 +1,14 @@
-//! DTMF relay.
+//! DTMF relay: each far end receives digits in its own DTMF mode.
 //!
-//! Key presses on their way to the other party: each far end gets them in its own way.
+//! The RTP engine relays telephone events and in-band tones with the media when both legs use the same mode. All other
+//! combinations are converted here.
 //!
-//! Telephone events go on to a far end that takes them, and tones to one that listens for them,
-//! with the audio that the RTP engine relays. Every other way begins here.
+//! A phone may send each digit in two modes. The first to arrive counts; once a phone has duplicated a telephone event
+//! in an INFO, only its events count. In IVR and PIN entry, in-band tones count whatever was negotiated.
 //!
-//! A phone may send each key in two ways. The first one counts; once it has doubled a telephone event by INFO,
-//! only its events do. In IVR and PIN entry, in-band tones count whatever was negotiated.
-//!
-//! Keys of a code are for the exchange alone. So the engine holds back those that may belong to one, and each
-//! press waits here until the call's actor has said for whom it is. The other party gets every other key once,
-//! in the order in which they were pressed.
+//! Feature codes must not reach the other party. The engine therefore holds back digits that may be part of one, and
+//! each digit is queued here until the call actor has determined its recipient. The other party receives all remaining
+//! digits exactly once, in order.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -28,9 +26,9 @@ use crate::audio::playback::{self, leg_key};
 use crate::audio::session::MediaSession;
 use crate::signalling::info;
 
-/// The same key comes in the other way within this time.
+/// The same digit in another mode within this window is a duplicate.
 const SENT_TWICE: Duration = Duration::from_secs(2);
-/// Presses that are remembered for this. Nobody presses more keys within that time.
+/// Maximum digits tracked per leg; more than a user can dial within the duplicate window.
 const REMEMBERED: usize = 32;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,7 +37,7 @@ pub struct DtmfPress {
     pub ms: u32,
 }
 
-/// A press that counts, on its way to the other party.
+/// An accepted digit that has not been forwarded yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Waiting {
     press: DtmfPress,
@@ -54,21 +52,21 @@ impl Waiting {
     }
 }
 
-/// How a far end sends its keys.
+/// DTMF state for the digits received from a far end.
 #[derive(Debug, Default)]
 pub struct DtmfState {
-    /// A digit has come both as a telephone event and as INFO, so an INFO says nothing new.
+    /// A digit has arrived both as a telephone event and as INFO, so INFO digits are redundant.
     is_doubled: bool,
-    /// Some came as INFO.
+    /// At least one digit arrived as INFO.
     as_info: bool,
-    /// Presses that have counted, and may still come in another way: the key, its way, and when it came.
+    /// Accepted digits that may still be duplicated in another mode, with their mode and arrival time.
     counted: Vec<(Digit, TrunkDtmfMode, Instant)>,
-    /// Presses of which it is not known yet for whom they are, the oldest first.
+    /// Digits whose recipient is not yet known, oldest first.
     waiting: VecDeque<Waiting>,
 }
 
 impl DtmfState {
-    /// Notes a press. False if it has counted already, or counts only in another way.
+    /// Records a digit. Returns false if it is a duplicate, or if its mode is ignored for this far end.
     fn note(&mut self, digit: Digit, came: TrunkDtmfMode, now: Instant) -> bool {
         self.as_info |= came == TrunkDtmfMode::Info;
         match came {
@@ -81,6 +79,8 @@ impl DtmfState {
         let is_same = |(key, way, _): &(Digit, TrunkDtmfMode, Instant)| *key == digit && *way != came;
         if let Some(place) = self.counted.iter().position(is_same) {
             let (_, first, _) = self.counted.remove(place);
+            // An in-band duplicate does not latch: a gateway that converts tones may miss one, and then only the tone
+            // arrives.
             self.is_doubled |= ![first, came].contains(&TrunkDtmfMode::Sound);
             return false;
         }
@@ -90,15 +90,14 @@ impl DtmfState {
         true
     }
 
-    /// Lets a press wait. Returns the oldest one if too many do.
+    /// Queues a digit. Evicts and returns the oldest one if the queue is full.
     fn wait(&mut self, one: Waiting) -> Option<Waiting> {
         self.waiting.push_back(one);
         let is_full = self.waiting.len() > REMEMBERED;
         is_full.then(|| self.waiting.pop_front()).flatten()
     }
 
-    /// Takes out the presses of these keys. Older ones, about which an actor that has failed said nothing, come
-    /// with them.
+    /// Dequeues these digits, along with any older ones that a failed actor left unresolved.
     fn settle(&mut self, keys: &str) -> Vec<Waiting> {
         let mut settled = Vec::new();
         for key in keys.chars() {
@@ -111,14 +110,14 @@ impl DtmfState {
     }
 }
 
-/// How a press gets to a far end.
+/// How a digit is delivered to a far end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Way {
-    /// With the audio, by itself. A mix never holds keys.
+    /// Relayed with the media. Mixed audio never carries DTMF.
     Relayed,
-    /// The RTP engine makes it anew.
+    /// Regenerated by the RTP engine.
     Made,
-    /// In an INFO request.
+    /// Sent in a SIP INFO request.
     Told,
 }
 
@@ -130,7 +129,7 @@ fn way(came: TrunkDtmfMode, goes: TrunkDtmfMode) -> Way {
     }
 }
 
-/// True if the phone of a leg may dial codes while it talks: one of the house, if the site has such codes.
+/// Whether a leg may dial in-call feature codes: it is an internal phone, and the site defines such codes.
 pub(super) fn can_dial_feature_codes(shared: &Shared, leg: LegId) -> bool {
     let can_dial = shared.with_call(leg, |state, call| {
         let is_ours = call.is_extension_or_agent(call.leg(leg)?.transport_role());
@@ -142,8 +141,7 @@ pub(super) fn can_dial_feature_codes(shared: &Shared, leg: LegId) -> bool {
     can_dial == Some(true)
 }
 
-/// Notes a press of a leg. False if the far end sends the same press in another way too, and it counts
-/// there.
+/// Records a digit from a leg. Returns false if it duplicates one sent in another mode.
 fn counts(shared: &Shared, leg: LegId, digit: Digit, came: TrunkDtmfMode) -> bool {
     let note = |entry: &mut LegEntry| {
         // A re-INVITE may have removed telephone events.
@@ -154,7 +152,7 @@ fn counts(shared: &Shared, leg: LegId, digit: Digit, came: TrunkDtmfMode) -> boo
     shared.legs.with_entry(leg, note) != Some(false)
 }
 
-/// Takes in a press that the RTP engine has received from a leg, and held back or relayed.
+/// Handles a digit that the RTP engine received from a leg and either held back or relayed.
 pub fn on_rtp_dtmf(shared: &Shared, leg: LegId, press: DtmfPress, is_held: bool) {
     let keys = |entry: &mut LegEntry| entry.session.as_ref().map(MediaSession::dtmf_mode);
     if let Some(came) = shared.legs.with_entry(leg, keys).flatten() {
@@ -163,7 +161,7 @@ pub fn on_rtp_dtmf(shared: &Shared, leg: LegId, press: DtmfPress, is_held: bool)
     }
 }
 
-/// Takes in an in-band digit from a leg with another DTMF mode.
+/// Handles an in-band digit from a leg that negotiated another DTMF mode.
 pub fn on_inband_dtmf(shared: &Shared, leg: LegId, press: DtmfPress) {
     take(shared, leg, Waiting::held(press, TrunkDtmfMode::Sound));
 }
@@ -173,21 +171,21 @@ pub fn on_info_dtmf(shared: &Shared, leg: LegId, press: DtmfPress) {
     take(shared, leg, Waiting::held(press, TrunkDtmfMode::Info));
 }
 
-/// Sends a digit of a command to a far end.
+/// Sends a digit from an API command to a far end.
 pub(super) fn send(shared: &Shared, leg: LegId, digit: DtmfDigit, ms: u32) {
     if !generated(digit, ms).is_some_and(|one| pass(shared, leg, one)) {
         debug!(%leg, "cannot send DTMF digit");
     }
 }
 
-/// Handles a digit of a command as the far end's own.
+/// Handles a digit from an API command as if the far end had sent it.
 pub(super) fn inject(shared: &Shared, leg: LegId, digit: DtmfDigit, ms: u32) {
     if let Some(one) = generated(digit, ms) {
         report(shared, leg, one);
     }
 }
 
-/// Like one in an INFO, such a digit is not in the audio.
+/// Like an INFO digit, a generated one is not in the media stream.
 fn generated(digit: DtmfDigit, ms: u32) -> Option<Waiting> {
     let digit = Digit::from_char(digit.as_char())?;
     Some(Waiting::held(DtmfPress { digit, ms }, TrunkDtmfMode::Info))
@@ -199,11 +197,12 @@ fn take(shared: &Shared, leg: LegId, one: Waiting) {
     }
 }
 
-/// Passes a press to the call, whose actor says for whom it is.
+/// Reports a digit to the call actor, which determines its recipient.
 fn report(shared: &Shared, leg: LegId, one: Waiting) {
     let digit = one.press.digit;
     let wait = |entry: &mut LegEntry| entry.keys_sent.wait(one);
     if let Some(oldest) = shared.legs.with_entry(leg, wait).flatten() {
+        // The queue is full, so the oldest digit is forwarded unresolved instead of being lost.
         pass_on(shared, leg, oldest);
     }
     let key = DtmfDigit::parse(digit.as_char());
@@ -212,7 +211,7 @@ fn report(shared: &Shared, leg: LegId, one: Waiting) {
     }
 }
 
-/// It is known for whom these keys of a leg are. Those for the other party go on to it.
+/// Resolves the recipient of these pending digits, and forwards them if it is the other party.
 pub(super) fn resolve_digits(shared: &Shared, leg: LegId, keys: &str, party: DtmfRecipient) {
     let settle = |entry: &mut LegEntry| entry.keys_sent.settle(keys);
     let settled = shared.legs.with_entry(leg, settle).unwrap_or_default();
@@ -223,7 +222,7 @@ pub(super) fn resolve_digits(shared: &Shared, leg: LegId, keys: &str, party: Dtm
     }
 }
 
-/// Passes a press on to those with whom the far end of a leg talks.
+/// Forwards a digit to the peers of a leg.
 fn pass_on(shared: &Shared, leg: LegId, one: Waiting) {
     let mut peers = info::peers(shared, leg);
     if peers.is_empty() {
@@ -236,14 +235,14 @@ fn pass_on(shared: &Shared, leg: LegId, one: Waiting) {
     }
 }
 
-/// How a far end takes its keys. One that knows no telephone events gets them as it sends them.
+/// The DTMF mode for sending to a far end. One that lacks telephone events gets INFO if it sends INFO itself.
 fn taken_as(entry: &LegEntry) -> Option<TrunkDtmfMode> {
     let session = entry.session.as_ref()?;
     let by_info = session.lacks_telephone_event() && entry.keys_sent.as_info;
     Some(if by_info { TrunkDtmfMode::Info } else { session.dtmf_mode() })
 }
 
-/// Passes a press on to one far end. False if that has no way for it.
+/// Delivers a digit to one far end. Returns false if it cannot be delivered.
 fn pass(shared: &Shared, to: LegId, one: Waiting) -> bool {
     let Waiting { press, came, is_held } = one;
     let far = shared.legs.with_entry(to, |entry| {
@@ -290,9 +289,9 @@ mod tests {
             vec![('5', Events, 0, true), ('5', Events, 200, true)],
             // The sender changes its method.
             vec![('5', Events, 0, true), ('6', Info, 300, true), ('7', Events, 600, true)],
-            // Another phone has come to the far end meanwhile.
+            // The far end has switched to another phone in the meantime.
             vec![('5', Info, 0, true), ('5', Events, 9_000, true)],
-            // An INFO comes when a key is pressed, and a tone is known at its end.
+            // INFO is sent when a digit starts; a tone is reported when it ends.
             vec![
                 ('5', Info, 0, true),
                 ('5', Info, 200, true),
@@ -312,7 +311,7 @@ mod tests {
                 ('7', Sound, 900, true),
             ],
             vec![('5', Info, 0, true), ('5', Events, 50, false), ('6', Sound, 300, false), ('6', Events, 400, true)],
-            // A tone that was none does not keep the next key from counting.
+            // A falsely detected tone does not suppress the next digit.
             vec![('5', Sound, 0, true), ('6', Info, 100, true)],
             vec![('5', Sound, 0, true), ('5', Info, 3_000, true)],
         ] {
@@ -337,7 +336,7 @@ mod tests {
         };
         assert_eq!(wait(&mut sent, "*275"), "");
         assert_eq!(names(&sent.settle("*2")), "*2");
-        // Nobody has said anything about the 7.
+        // The 7 was never resolved.
         assert_eq!(names(&sent.settle("5")), "75");
         assert_eq!(names(&sent.settle("5")), "");
         let many = "123456789".repeat(4);

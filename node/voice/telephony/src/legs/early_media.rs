@@ -1,4 +1,4 @@
-//! Provisional responses of outgoing legs: early media, and ringback where it stays away (RFC 3960, RFC 5009).
+//! Provisional responses on outgoing legs: early media, and local ringback in its absence (RFC 3960, RFC 5009).
 //!
 //! A leg that has sent SDP is bridged before it answers. While any leg of its call rings, the RTP engine fills in
 //! ringback, because only the engine sees whether audio arrives.
@@ -16,7 +16,7 @@ use crate::audio::playback::{leg_key, tone_zone};
 pub(super) struct EarlyMedia {
     rings: bool,
     is_unauthorised: bool,
-    /// The mode that the engine has.
+    /// The mode last set on the engine.
     ringback: Ringback,
 }
 
@@ -35,7 +35,7 @@ impl LegEntry {
     }
 }
 
-/// Takes a provisional response above 100.
+/// Handles a provisional response above 100.
 pub(super) fn on_progress(shared: &Shared, leg: LegId, status: u16, sdp: Option<&str>) {
     // Early media would go to the former owner's port, so the caller gets local ringback.
     let sdp = sdp.filter(|_| !continued_invite::has_stale_offer(shared, leg));
@@ -48,7 +48,7 @@ pub(super) fn on_progress(shared: &Shared, leg: LegId, status: u16, sdp: Option<
     report_event(shared, leg, LegEvent::Alerting { early_media });
 }
 
-/// Takes a P-Early-Media header.
+/// Handles a P-Early-Media header.
 pub(super) fn authorise(shared: &Shared, leg: LegId, authorised: bool) {
     shared.legs.with_entry(leg, |entry| entry.early.is_unauthorised = !authorised);
     update_ringback(shared, leg);

@@ -1,4 +1,4 @@
-//! Legs that are to end, and whose far ends do not say that they have.
+//! Teardown timeout for legs whose far end does not confirm the hangup.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,14 +11,13 @@ use strowger_supervisor::task;
 use super::{NodeLegs, ended, report_event};
 use crate::signalling::late_notice;
 
-/// How long the end of a leg may take after we have sent BYE or CANCEL. Then it counts as
-/// ended.
+/// Time after our BYE or CANCEL at which a leg is considered ended.
 const ENDING: Duration = Duration::from_secs(2);
-/// The same for a leg that holds a channel of a trunk. Until the far end answers, the channel
-/// may still be in use there, so another call does not get it before this time.
+/// Teardown timeout for a trunk leg. The carrier may consider the channel busy until it responds, so the channel is not
+/// reused earlier.
 const ENDING_TRUNK: Duration = Duration::from_secs(5);
 
-/// The words that the caller's phone shows beside the status; empty for the usual ones.
+/// The SIP reason phrase for a cause; empty for the default phrase.
 pub(super) fn reason_phrase(cause: Cause) -> &'static str {
     match cause {
         Cause::NOT_FORWARDED => "Forwarding Failed",
@@ -27,7 +26,7 @@ pub(super) fn reason_phrase(cause: Cause) -> &'static str {
 }
 
 impl NodeLegs {
-    /// Reports a leg as ended if that has not happened some time after we asked for it.
+    /// Reports a leg as ended if its teardown does not complete in time.
     pub(super) fn force_end_after_timeout(&self, leg: LegId) {
         let shared = Arc::clone(&self.shared);
         let over_trunk = shared.with_call(leg, |_, call| {

@@ -1,4 +1,4 @@
-//! Events of SIP legs, on their way to the actors of the calls.
+//! Dispatches SIP leg events to the call actors.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -34,11 +34,11 @@ pub async fn run(shared: Arc<Shared>, mut reports: Inbox<mpsc::UnboundedReceiver
     }
 }
 
-/// How often stored events are looked for.
+/// Poll interval for buffered events.
 const STORED_LOOK: Duration = Duration::from_secs(1);
 
-/// Passes on events that were stored because their call had no actor, for ever. An actor that has failed is
-/// replaced, and the new one has to know who has hung up meanwhile.
+/// Redelivers events that were buffered while their call had no actor. A failed actor is restarted, and its replacement
+/// must learn of any hangups in between. Never returns.
 pub async fn redeliver_stored(shared: Arc<Shared>) {
     let mut every = beat::aligned_interval(STORED_LOOK);
     loop {
@@ -55,8 +55,8 @@ pub async fn redeliver_stored(shared: Arc<Shared>) {
     }
 }
 
-/// Stores the SIP leg in its entry. If the far end answers at once, its event can arrive before
-/// `try_invite` has done so, and without the SIP leg the answer would have no checkpoint.
+/// Stores the SIP leg in its entry. If the far end answers immediately, its event can arrive before `try_invite` has
+/// done so, and without the SIP leg the answer would have no checkpoint.
 fn know_sip(shared: &Shared, leg: LegId, token: LegToken) {
     let unknown = |entry: &mut LegEntry| entry.sip.is_none();
     if shared.legs.with_entry(leg, unknown) == Some(true)
@@ -66,8 +66,8 @@ fn know_sip(shared: &Shared, leg: LegId, token: LegToken) {
     }
 }
 
-/// True for a caller whose BYE has crossed the answer of the party that was rung. For the record it is a
-/// cancelled call that was answered (RFC 3261 §9.1).
+/// Whether a caller's BYE crossed the callee's answer. The CDR then shows a cancelled call that was answered (RFC 3261
+/// §9.1).
 fn leaves_unheard(shared: &Shared, leg: LegId) -> bool {
     let others: Vec<LegId> = {
         let state = shared.state.read();
@@ -79,8 +79,8 @@ fn leaves_unheard(shared: &Shared, leg: LegId) -> bool {
     shared.legs.hung_up_at_answer(leg, &others, Instant::now())
 }
 
-/// A far end has answered a request as if it did not know the call. If the leg goes on, that was an
-/// OPTIONS: a re-INVITE follows at once, unless the far end always answers so and was asked lately.
+/// Handles a 481 response to a probe. If the dialog survives, the probe was an OPTIONS: a re-INVITE follows
+/// immediately, unless the far end always responds with 481 and was probed recently.
 fn denied(shared: &Shared, leg: LegId) {
     let sip = shared.legs.sip_leg(leg);
     if sip.is_none_or(|sip| sip.dialog().is_none()) {
@@ -143,12 +143,12 @@ fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
             report_event(shared, leg, outgoing::failure_event(shared, leg, Cause::SILENCE));
         }
         SipEvent::Cancelled => report_event(shared, leg, ended(Cause::CANCELLED)),
-        // Our timers gave up on this leg. Report SILENCE: `apply` ignores that cause if another
-        // node owns the call by now.
+        // Our timers gave up on this leg. `apply` ignores `Cause::NO_RESPONSE` if another node owns the call by now.
         SipEvent::Ended { by: LegEndedBy::Lost, .. } => report_event(shared, leg, ended(Cause::SILENCE)),
         SipEvent::Ended { by, q850 } => {
             let q850 = q850.unwrap_or(Cause::NORMAL.q850);
             if let Some(sip) = shared.legs.sip_leg(leg).filter(|_| by == LegEndedBy::Peer) {
+                // The 200 is sent once the end of the leg is committed; see `end_committed`.
                 shared.legs.unanswered_byes.lock().insert(leg, sip);
             }
             let cause = if by == LegEndedBy::Peer && leaves_unheard(shared, leg) {
@@ -178,6 +178,8 @@ fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
                 info!(%leg, "ACK has no SDP answer");
                 return end_sip(shared, leg, Some(65));
             }
+            // The early session is checkpointed, and a moved leg's re-INVITE sent, only once the INVITE transaction is
+            // complete.
             renegotiation::checkpoint_early_session(shared, leg);
             resume::reinvite_if_moved(shared, leg);
         }
@@ -190,6 +192,7 @@ fn take(shared: &Arc<Shared>, leg: LegId, event: SipEvent) {
         SipEvent::Replied { .. } => shared.silent.on_probe_answered(leg, Instant::now()),
         SipEvent::Reacknowledged => shared.silent.on_repeated_ack(leg, Instant::now()),
         SipEvent::ReinviteAnswered { sdp: None } => {
+            // The empty answer fails to parse, which resolves any outstanding offer as unacceptable.
             fax::on_answer(shared, leg, "");
         }
         _ => debug!(%leg, "unknown leg event"),

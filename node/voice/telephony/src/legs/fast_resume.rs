@@ -1,12 +1,12 @@
-//! Connects the talks of a dead node ahead of their actors.
+//! Bridges the calls of a failed node before their actors start.
 //!
-//! Most calls that are taken over are two parties who hear each other, and they hear nothing until
-//! their legs are resumed. So their sound comes first, for all of them, and on several threads. Dialogs,
-//! actors and commits follow afterwards. Only a leg that has moved to another address needs its dialog
-//! at once, for the re-INVITE. Ports that are open already ([`super::prewarm`]) only have to be bridged.
+//! Most calls in a failover are two-party calls, and they have no audio until their legs are resumed. So media is
+//! restored first, for all of them and on several threads; dialogs, actors and commits follow. Only a leg that has
+//! moved to another address needs its dialog immediately, for the re-INVITE. Pre-warmed ports ([`super::prewarm`]) only
+//! have to be bridged.
 //!
-//! Nothing is decided here: a talk is connected only if its actor would do just that, and the actor takes
-//! each leg as it finds it. Every other call, and every talk that meets any trouble, is left to its actor.
+//! This module makes no decisions: it bridges a call only if the actor would do exactly that, and the actor adopts each
+//! leg in whatever state it is. All other calls, and any that hit an error, are left to their actors.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -31,36 +31,35 @@ use super::resume::{ResumeError, ResumeTiming, ResumedLeg, StoredDialog};
 use super::{LegEntry, NodeLegs, dtmf, on_actor_started};
 use crate::audio::playback::leg_key;
 
-/// How long talks wait for their service address to be bound. After that their actors wait for it.
+/// How long to wait for the service address to be bound. After that, the call actors wait for it.
 const ADDRESS_AWAITED: Duration = Duration::from_millis(20);
-/// The same for a routed address, which takes several netlink requests.
+/// The bind timeout for a routed address, which takes several netlink requests.
 const ROUTED_AWAITED: Duration = Duration::from_millis(100);
-/// How often the address is looked for meanwhile.
 const ADDRESS_LOOK: Duration = Duration::from_micros(200);
-/// How long the announcement of a service address waits for its talks to be connected.
+/// Maximum delay of a service address announcement while its calls are being bridged.
 const TALKS_AWAITED: Duration = Duration::from_millis(100);
-/// Calls that are worth a thread of their own.
+/// Number of calls that justifies another thread.
 const CALLS_PER_THREAD: usize = 32;
-/// More threads would only wait for each other.
+/// More threads would only add contention.
 const THREADS_MAX: usize = 4;
-/// How often it is checked whether the actors have taken the legs.
+/// Interval for checking whether the actors have adopted the legs.
 const TAKEN_LOOK: Duration = Duration::from_millis(50);
 
-/// For each service address, the last epoch whose talks were connected here.
+/// The latest epoch of each service address whose calls were resumed on this node.
 pub(super) type ResumedEpochs = watch::Sender<BTreeMap<IpAddr, u32>>;
 
-/// The mark of a leg that was resumed here, and that its actor has not taken yet.
+/// Marks a fast-resumed leg that its actor has not adopted yet.
 pub(super) struct FastResumed {
-    /// The epoch of its call then.
+    /// The call's epoch when the leg was resumed.
     epoch: u32,
-    /// The service address from which its messages leave.
+    /// The service address that its SIP messages are sent from.
     face: IpAddr,
-    /// Its dialog, unless that is resumed too.
+    /// The stored dialog; `None` if it has already been resumed.
     dialog: Option<Box<StoredDialog>>,
 }
 
 impl NodeLegs {
-    /// Connects the talks among these calls. `None` if none of them was taken over.
+    /// Bridges the two-party calls among `calls`. `None` if none of them has failed over.
     pub(super) fn fast_resume(&self, calls: &[CallId]) -> Option<ReconnectFuture> {
         let began = Instant::now();
         let calls: Vec<CallId> = {
@@ -75,7 +74,7 @@ impl NodeLegs {
         Some(Box::pin(connect_all(shared, calls, began)))
     }
 
-    /// Gives a leg to its actor, if it was resumed ahead of it. `None` for any other leg.
+    /// Hands a fast-resumed leg over to its actor. `None` for any other leg.
     pub(super) fn take_fast_resumed(&self, call: &CallRow, leg: LegId) -> Option<Result<(), ResumeError>> {
         let shared = &self.shared;
         let face = |entry: &mut LegEntry| Some(entry.ahead.as_ref()?.face);
@@ -85,14 +84,15 @@ impl NodeLegs {
         let take = |entry: &mut LegEntry| Some((entry.call, entry.ahead.take()?));
         let (of, ahead) = shared.legs.with_entry(leg, take)??;
         if (of, ahead.epoch) != (call.id, call.epoch) {
+            // The leg was resumed for another call or epoch, so the actor resumes it afresh from the current row.
             self.discard(leg);
             return None;
         }
         self.check_provisional(call.id);
         let now = shared.state.read().meta.now;
         if !self.bridge_plan(call, now).is_some_and(|plan| plan.legs.contains(&leg)) {
-            // The row has changed, and the actor takes it that the leg hears nothing. The engine
-            // refuses this only when it is stopping.
+            // The row has changed, and the actor assumes that the leg is unbridged. This fails only if the engine is
+            // stopping.
             let _ = shared.engine.unbridge(leg_key(leg));
         }
         let resumed = match ahead.dialog {
@@ -108,7 +108,7 @@ impl NodeLegs {
         BridgePlan::of(call, |leg| self.has_heard_notice(call, leg, now))
     }
 
-    /// Connects a call if it is a talk, and returns its legs. The takeover has begun at `began`.
+    /// Bridges a call if it has two parties, and returns its legs. `started` is when the failover began.
     fn connect_one(&self, call: CallId, began: Instant) -> Option<[LegId; 2]> {
         let shared = &self.shared;
         let (call, talk, open) = if let Some(foreseen) = self.take_prewarmed(call) {
@@ -119,7 +119,7 @@ impl NodeLegs {
             let talk = bridged_pair(&call)?;
             (call, talk, Vec::new())
         };
-        // Open ports get their packets as soon as the address is here.
+        // Pre-warmed ports receive packets as soon as the address is bound.
         let stays = |(_, leg): &&(LegId, ResumedLeg)| leg.entry.moved_at.is_none();
         if open.iter().filter(stays).count() < talk.len() {
             self.await_address(call.address, began);
@@ -160,7 +160,7 @@ impl NodeLegs {
         }
     }
 
-    /// Connects a talk, whose first legs may be `open` already.
+    /// Resumes and bridges a pair of legs. `open_legs` holds those that are already open, in order.
     fn connect(&self, call: &CallRow, talk: [LegId; 2], open: Vec<(LegId, ResumedLeg)>) {
         let shared = &self.shared;
         let mut open = open.into_iter().map(|(_, resumed)| resumed);
@@ -188,7 +188,7 @@ impl NodeLegs {
             if let Some(recording) = plan.recording {
                 self.record_provisionally(call.id, recording);
             }
-            // The engine refuses these only when it is stopping.
+            // These fail only if the engine is stopping.
             for leg in talk.into_iter().filter(|leg| dtmf::can_dial_feature_codes(shared, *leg)) {
                 let _ = shared.engine.intercept_feature_codes(leg_key(leg), true);
             }
@@ -196,13 +196,13 @@ impl NodeLegs {
             let _ = shared.engine.bridge(one, other);
         }
         for (leg, dialog) in moved {
-            // After a failure the leg is gone. Its actor tries again, and reports why.
+            // A failure removes the leg; its actor retries and reports the error.
             let _ = self.resume_dialog(call, leg, dialog);
         }
     }
 
-    /// True while a leg waits for its actor. If no actor will take it, because the leg has ended in the
-    /// log or has moved on, it is closed without any message.
+    /// Whether a leg still awaits adoption by its actor. If the leg has ended in the log or moved to another owner, it
+    /// is closed without signalling.
     fn waits_for_actor(&self, leg: LegId) -> bool {
         let shared = &self.shared;
         let mark = |entry: &mut LegEntry| Some((entry.call, entry.ahead.as_ref()?.epoch));
@@ -214,6 +214,7 @@ impl NodeLegs {
             is_live && (row.owner, row.epoch) == (shared.node, epoch)
         });
         if !is_wanted {
+            // Rechecked under the lock, because an actor may have adopted or replaced the leg in the meantime.
             let is_same = |entry: &mut LegEntry| mark(entry) == Some((call, epoch));
             self.close(leg, shared.legs.remove_if(leg, is_same));
         }
@@ -221,9 +222,9 @@ impl NodeLegs {
     }
 }
 
-/// Ends when the talks are connected that have come to this node with an epoch of a service address. The address is
-/// announced only then: until the announcement, phones send to the last holder's machine, and its kernel may still
-/// relay their sound. A silent node has probably lost its power, so then this ends at once.
+/// Waits until the calls that failed over with this epoch of a service address are bridged. The address is announced
+/// only afterwards: until then phones send to the previous holder's host, whose kernel may still relay their RTP. After
+/// a heartbeat loss that host has probably lost power, so this returns immediately.
 pub(crate) async fn wait_resumed(shared: Arc<Shared>, address: IpAddr, epoch: u32) {
     let (address, epoch) = {
         let state = shared.state.read();
@@ -237,17 +238,17 @@ pub(crate) async fn wait_resumed(shared: Arc<Shared>, address: IpAddr, epoch: u3
     }
     let mut connected = shared.legs.connected.subscribe();
     let are_connected = connected.wait_for(|all| all.get(&address) >= Some(&epoch));
-    // Very many talks take longer. The first of them should not wait for the last.
+    // Bounded, so that in a large failover the first calls do not wait for the last.
     let _ = tokio::time::timeout(TALKS_AWAITED, are_connected).await;
 }
 
 pub(super) fn cpu_count() -> usize {
-    // Finding out means reading several files.
+    // Cached, because the query reads several files.
     static COUNT: LazyLock<usize> = LazyLock::new(|| available_parallelism().map_or(1, usize::from));
     *COUNT
 }
 
-/// Does `work` for each call, in their order and on up to so many threads. Returns its results in any order.
+/// Runs `work` on each call, in order, on up to `threads` threads. The results are unordered.
 pub(super) async fn in_parallel<C, R>(
     calls: Vec<C>,
     threads: usize,
@@ -270,14 +271,14 @@ where
     }
     let mut results = Vec::new();
     while let Some(done) = running.join_next().await {
-        // After a panic the actors resume what is left.
+        // If a worker panics, the actors resume the remaining calls.
         results.extend(done.unwrap_or_default());
     }
     results
 }
 
 async fn connect_all(shared: Arc<Shared>, mut calls: Vec<CallId>, began: Instant) {
-    // The quick ones go first.
+    // Pre-warmed calls are the fastest to resume, so they go first.
     let is_later = |call: &CallId| !shared.legs.is_prewarmed(*call);
     calls.sort_by_cached_key(is_later);
     let foreseen = calls.partition_point(|call| !is_later(call));
@@ -293,11 +294,13 @@ async fn connect_all(shared: Arc<Shared>, mut calls: Vec<CallId>, began: Instant
     }
     let talks = in_parallel(calls, cpu_count(), move |call| {
         if !node.shared.legs.is_prewarmed(*call) {
+            // This call's pre-warming may still be in progress, and would hold the ports that it needs.
             node.await_prewarm();
         }
         strowger_media::batch_commands(|| node.connect_one(*call, began))
     });
     let mut legs = talks.await.into_flattened();
+    // `batch_commands` suppressed the wake-ups, each of which would have preempted the resuming thread.
     shared.engine.wake_workers();
     shared.legs.connected.send_modify(|all| all.extend(anchors));
     legs.retain(|leg| shared.legs.call_of(*leg).is_some());
@@ -318,7 +321,7 @@ pub(super) fn bridged_pair(call: &CallRow) -> Option<[LegId; 2]> {
     BridgePlan::of(call, |_| true).map(|plan| plan.legs)
 }
 
-/// All that the actor of a two-party call would do after resuming its legs.
+/// The effects that the actor of a two-party call would execute after resuming its legs.
 pub(super) struct BridgePlan {
     pub(super) legs: [LegId; 2],
     pub(super) recording: Option<RecordedLegs>,

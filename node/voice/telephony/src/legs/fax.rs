@@ -1,15 +1,13 @@
-//! Fax, which both far ends of a talk have to carry in the same way: as datagrams (ITU-T T.38), or as
-//! sound in G.711.
+//! Fax negotiation. Both legs of a call must use the same transport: T.38 datagrams, or G.711 passthrough.
 //!
-//! A far end that asks for T.38 is answered when the other one has answered the same question: either
-//! both change, or both go on as before. Any other change is answered at once. The other far end follows
-//! where the two would not fit: with sound after T.38, and with G.711 in the place of G.722 or Opus, because
-//! no fax survives conversion between them.
+//! A T.38 offer is relayed to the other leg and answered only after that leg has answered, so either both switch or
+//! neither does. Any other offer is answered immediately, and the other leg is renegotiated if it no longer matches:
+//! from T.38 back to audio, or from G.722 or Opus to G.711, because fax does not survive transcoding.
 //!
-//! T.38 has no encryption, so a far end whose line requires that sends its faxes as sound. A browser has none.
+//! T.38 is not encrypted, so a leg that requires encryption uses passthrough. Browsers do not support T.38.
 //!
-//! The descriptions in the checkpoints of both legs say what was agreed, so a fax goes on when its node
-//! dies. If it died between the two commits, the leg that has T.38 alone is given sound again.
+//! The checkpoints of both legs hold the negotiated SDP, so a fax survives failover. If the node failed between the two
+//! commits, the leg that is alone on T.38 reverts to audio.
 
 mod terminal;
 
@@ -30,42 +28,42 @@ use super::{LegEntry, log_leg_error, renewed, report_event};
 use crate::audio::allowed_hosts::ReturnRoutability;
 use crate::audio::session::MediaSession;
 
-/// A far end that cannot be given sound again now is asked after this time, and so often at most.
+/// Retry delay when a leg cannot be reverted to audio.
 const AGAIN: Duration = Duration::from_secs(1);
 const TRIES_MAX: u32 = 10;
 
 #[derive(Debug, Default)]
 pub(super) struct FaxNegotiation {
-    /// The far end's offer of T.38, while the other far end is asked.
+    /// The far end's T.38 offer, held while it is relayed to the other leg.
     asks: Option<String>,
-    /// The reason for our own offer, while the far end has not answered it.
+    /// The reason for our outstanding offer, if any.
     offered: Option<FaxOfferReason>,
-    /// How often in a row the far end could not be given sound.
+    /// Consecutive failed attempts to revert to audio.
     tries: u32,
     terminal: Option<terminal::FaxTerminal>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FaxOfferReason {
-    /// The far end of this leg asks for T.38.
+    /// Relays the T.38 offer of this leg.
     FaxFor(LegId),
     /// Our own modem prefers T.38.
     Terminal,
-    /// The far end is to have sound that fits the other one.
+    /// Switches to an audio codec that matches the other leg.
     Sound,
     /// A caller is offered the wideband codec of the party that has answered.
     Upgrade,
 }
 
 impl LegEntry {
-    /// Whether the far end has T.38, as agreed or about to be. `None` before anything is agreed.
+    /// Whether T.38 is negotiated or staged on this leg. `None` before the first offer/answer exchange.
     pub(crate) fn has_fax(&self) -> Option<bool> {
         let session = self.session.as_ref()?;
         session.agreed.as_ref()?;
         Some(session.fax().is_some())
     }
 
-    /// Our offer is refused or was not sent. Returns its reason.
+    /// Withdraws our offer after it was rejected or could not be sent. Returns its reason.
     fn withdraw(&mut self) -> Option<FaxOfferReason> {
         let reason = self.common.offered.take()?;
         if let Some(session) = &mut self.session {
@@ -79,25 +77,24 @@ fn has_fax(shared: &Shared, leg: LegId) -> Option<bool> {
     shared.legs.with_entry(leg, |entry| entry.has_fax()).flatten()
 }
 
-/// The only leg that the far end of this one hears. `None` if it hears a mix: no fax passes through that.
+/// The leg that this one is bridged to. `None` for a mix, which cannot carry fax.
 fn partner(shared: &Shared, leg: LegId) -> Option<LegId> {
     let partner = |entry: &mut LegEntry| entry.sound.partner().filter(|_| !entry.mixed);
     shared.legs.with_entry(leg, partner).flatten()
 }
 
-/// Takes an offer of T.38 that needs the other far end, or has to wait for the answer to an offer of ours.
-/// False for all other offers. They are answered at once, even if one of ours waits to be repeated: the
-/// SIP leg drops that one then.
+/// Handles a T.38 offer that must be relayed to the other leg, or that collides with an offer of ours. Returns false
+/// for all other offers: they are answered immediately, even if ours is awaiting a retry, which the SIP leg then drops.
 pub(super) fn on_offer(shared: &Shared, leg: LegId, offer: &str) -> bool {
-    // Most offers have sound alone, and are read once, where they are answered.
+    // Most offers are audio-only; avoid parsing those twice.
     let has_image = offer.contains("m=image");
     let offered = has_image.then(|| sdp::parse(offer).ok()).flatten();
     let fax = offered.and_then(|offer| offer.fax()?.fax.clone());
     let taken = shared.legs.with_entry(leg, |entry| {
-        // A far end that offers something else has taken its question back.
+        // A new offer supersedes the pending one.
         entry.common.asks = None;
         if fax.is_some() && entry.common.offered == Some(FaxOfferReason::Terminal) {
-            // After glare, the far end has repeated its offer first. Both want the same.
+            // After glare, the far end retried first. Both sides want T.38.
             entry.withdraw();
         }
         let waits = entry.common.offered.is_some();
@@ -110,7 +107,7 @@ pub(super) fn on_offer(shared: &Shared, leg: LegId, offer: &str) -> bool {
     });
     let refused = match (taken, fax) {
         (Some((false, true)), Some(fax)) => ask_other(shared, leg, fax).err(),
-        // Both have asked at once. The far end repeats its question a little later (RFC 3261 §14.1).
+        // Glare: the far end retries after a delay (RFC 3261 §14.1).
         (Some((true, _)), Some(_)) => Some(491),
         _ => return false,
     };
@@ -120,10 +117,10 @@ pub(super) fn on_offer(shared: &Shared, leg: LegId, offer: &str) -> bool {
     true
 }
 
-/// Offers T.38 to the other far end of a talk.
+/// Relays a T.38 offer to the other leg.
 ///
 /// # Errors
-/// The status that refuses it.
+/// The SIP status with which to reject the offer.
 fn ask_other(shared: &Shared, leg: LegId, fax: T38Params) -> Result<(), u16> {
     if let Some(terminal) = terminal::for_leg(shared, leg) {
         return terminal.accept(shared, leg, &fax);
@@ -142,7 +139,7 @@ fn ask_other(shared: &Shared, leg: LegId, fax: T38Params) -> Result<(), u16> {
     is_asked.then_some(()).ok_or(491)
 }
 
-/// Refuses the offer that waits for the other far end, if there is one.
+/// Rejects the leg's pending offer, if any.
 fn deny(shared: &Shared, leg: LegId, status: u16) {
     let asks = shared.legs.with_entry(leg, |entry| {
         entry.common.asks.take()?;
@@ -154,7 +151,7 @@ fn deny(shared: &Shared, leg: LegId, status: u16) {
     }
 }
 
-/// Offers a far end another session. False if that is not possible now.
+/// Sends a re-INVITE with a new offer. Returns false if that is not currently possible.
 pub(super) fn send_offer(
     shared: &Shared,
     leg: LegId,
@@ -180,7 +177,7 @@ pub(super) fn send_offer(
     is_sent
 }
 
-/// Takes the far end's answer to such an offer. False if none was open.
+/// Handles the answer to an offer from [`send_offer`]. Returns false if none was outstanding.
 pub(super) fn on_answer(shared: &Arc<Shared>, leg: LegId, answer: &str) -> bool {
     let taken = shared.legs.with_entry(leg, |entry| {
         let reason = entry.common.offered.take()?;
@@ -201,7 +198,7 @@ pub(super) fn on_answer(shared: &Arc<Shared>, leg: LegId, answer: &str) -> bool 
     match reason {
         FaxOfferReason::FaxFor(asks) if is_agreed => grant(shared, asks, leg),
         FaxOfferReason::FaxFor(asks) => {
-            // With its answer the far end has given up the sound as well.
+            // The far end's answer has also dropped the audio stream.
             deny(shared, asks, 488);
             give_sound(shared, leg, Some(asks));
         }
@@ -213,10 +210,11 @@ pub(super) fn on_answer(shared: &Arc<Shared>, leg: LegId, answer: &str) -> bool 
     true
 }
 
-/// The far end has refused a re-INVITE of ours. If that was such an offer, all goes on as before.
+/// Handles a rejected re-INVITE. If it carried an offer from [`send_offer`], the session is unchanged.
 pub(super) fn on_rejected(shared: &Arc<Shared>, leg: LegId, status: u16) {
     match shared.legs.with_entry(leg, LegEntry::withdraw).flatten() {
         Some(FaxOfferReason::FaxFor(asks)) => {
+            // After 491 the offerer retries (RFC 3261 §14.1); 488 leaves it on audio.
             let status = if status == 491 { 491 } else { 488 };
             deny(shared, asks, status);
         }
@@ -227,7 +225,7 @@ pub(super) fn on_rejected(shared: &Arc<Shared>, leg: LegId, status: u16) {
     }
 }
 
-/// The other far end has agreed to T.38: the one that asked for it gets it with the commit.
+/// Accepts a leg's pending offer now that `other` has agreed to T.38. The answer is sent after the commit.
 fn grant(shared: &Arc<Shared>, leg: LegId, other: LegId) {
     let terms = |entry: &mut LegEntry| entry.session.as_ref()?.fax().cloned();
     let terms = shared.legs.with_entry(other, terms).flatten();
@@ -237,10 +235,10 @@ fn grant(shared: &Arc<Shared>, leg: LegId, other: LegId) {
     }
 }
 
-/// Proposes the T.38 session that the far end has offered. False if its offer no longer stands.
+/// Stages the T.38 session that the far end offered, for commit. Returns false if the offer is no longer pending.
 fn grant_on(shared: &Shared, leg: LegId, terms: Option<T38Params>) -> bool {
     let changed = shared.legs.with_entry(leg, |entry| {
-        // The far end may have taken its question back meanwhile.
+        // The far end may have cancelled its re-INVITE in the meantime.
         let is_asked = entry.sip.as_ref().is_some_and(Leg::has_pending_reinvite);
         let offer = entry.common.asks.clone().filter(|_| is_asked)?;
         let session = entry.session.as_mut()?;
@@ -252,7 +250,7 @@ fn grant_on(shared: &Shared, leg: LegId, terms: Option<T38Params>) -> bool {
     changed.flatten().map(|changed| report_event(shared, leg, changed)).is_some()
 }
 
-/// The far end of a leg has another session from now on, and that of the party it talks with has to fit.
+/// Renegotiates the peer, if necessary, after this leg's session has changed.
 pub(super) fn sync_peer(shared: &Arc<Shared>, leg: LegId) {
     let Some(other) = shared.legs.sole_peer(leg) else {
         return;
@@ -282,7 +280,7 @@ pub(super) fn sync_peer(shared: &Arc<Shared>, leg: LegId) {
     }
 }
 
-/// A leg hears something else from now on: T.38 ends unless that is another leg with T.38.
+/// Handles a change of a leg's audio source. T.38 ends unless the new source is another T.38 leg.
 pub(super) fn on_audio_changed(shared: &Arc<Shared>, leg: LegId, audio: &Audio) {
     if *audio == Audio::Fax {
         return terminal::start(shared, leg);
@@ -299,7 +297,7 @@ pub(super) fn on_audio_changed(shared: &Arc<Shared>, leg: LegId, audio: &Audio) 
         deny(shared, leg, 488);
     }
     if matches!(audio, Audio::Silence | Audio::Notice(..)) {
-        // Something follows at once, or the same as before.
+        // Transient: another source, or the previous one, follows immediately.
         return;
     }
     settle(shared, leg);
@@ -308,13 +306,13 @@ pub(super) fn on_audio_changed(shared: &Arc<Shared>, leg: LegId, audio: &Audio) 
     }
 }
 
-/// Gives a far end sound again if it has T.38, and the party that it hears has not.
+/// Reverts a T.38 leg to audio if its peer is not on T.38.
 fn settle(shared: &Arc<Shared>, leg: LegId) {
     if has_fax(shared, leg) != Some(true) || terminal::for_leg(shared, leg).is_some() {
         return;
     }
     let other = partner(shared, leg);
-    // After a takeover the other leg may not be here yet.
+    // After a failover the other leg may not have been resumed yet.
     let fits = other.is_some_and(|other| has_fax(shared, other) != Some(false));
     if !fits {
         give_sound(shared, leg, other);
@@ -334,7 +332,7 @@ fn give_sound(shared: &Arc<Shared>, leg: LegId, other: Option<LegId>) {
     }
 }
 
-/// Looks again in a while whether a far end needs sound.
+/// Schedules another attempt to revert to audio, up to [`REVERT_ATTEMPTS_MAX`].
 fn settle_later(shared: &Arc<Shared>, leg: LegId) {
     let tries = shared.legs.with_entry(leg, |entry| {
         entry.common.tries += 1;

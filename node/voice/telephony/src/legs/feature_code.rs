@@ -1,4 +1,4 @@
-//! Plays the report on a feature code: the tone, recorded words, and names that a voice speaks.
+//! Plays the result of a feature code: a tone, system prompts, and names spoken by TTS.
 
 use strowger_audio::speech::prompt_pack::Phrase;
 use strowger_audio::speech::tts::Utterance;
@@ -14,11 +14,11 @@ use super::NodeLegs;
 use crate::audio::playback::system_prompt;
 use crate::limits;
 
-/// Samples of the tone, with the pause behind it: 600 ms.
+/// 600 ms: the tone and its trailing pause.
 const TONE_SAMPLES: usize = 4_800;
 
 impl NodeLegs {
-    /// Plays a report as soon as all of it is there.
+    /// Plays the result once all its parts are rendered.
     pub(super) fn play_feature_code_result(&self, play: (LegId, PlayToken), report: FeatureCodeReport) {
         let own = self.clone();
         task::spawn(async move {

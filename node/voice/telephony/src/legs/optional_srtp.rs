@@ -1,9 +1,8 @@
-//! Phones where the site wants encrypted sound, but does not require it (`secure = "wanted"`).
+//! Optional SRTP, for sites that prefer encrypted media but do not require it (`secure = "wanted"`).
 //!
-//! Our offer to them takes nothing in the clear (`RTP/SAVP`). One that leaves the choice (`RTP/AVP` with
-//! `a=crypto`, RFC 8643) is answered in the clear by some phones that can encrypt, and refused by those that
-//! insist. A phone without encryption refuses the first form. So it gets the other one then, and gets that one
-//! first from its next call on.
+//! The first offer is strict (`RTP/SAVP`), because an opportunistic one (`RTP/AVP` with `a=crypto`, RFC 8643) is
+//! answered with plain RTP by some SRTP-capable phones, and rejected by those that require SRTP. A phone without SRTP
+//! rejects the strict offer. It is then sent the opportunistic one, which it also gets first on later calls.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -18,18 +17,18 @@ use strowger_sip::transport::Flow;
 use super::super::Shared;
 use crate::audio::srtp_policy::is_secure_flow;
 
-/// The transport of an offer that leaves the choice, as a description has it.
+/// The SDP transport profile of an opportunistic offer.
 const OPEN: &str = " RTP/AVP ";
-/// The same for one that does not.
+/// The SDP transport profile of a strict offer.
 const STRICT: &str = " RTP/SAVP ";
 
-/// Phones that are remembered. If there are more, all are forgotten.
+/// Cache capacity. The cache is cleared when it is full.
 const PHONES_MAX: usize = 10_000;
 
 /// A registered phone: its Contact, and its host.
 pub(super) type PhoneContact = (String, IpAddr);
 
-/// The phones that took the form with a choice last.
+/// The phones that last accepted the opportunistic offer.
 #[derive(Default)]
 pub(super) struct OptionalSrtpPhones(Mutex<BTreeSet<PhoneContact>>);
 
@@ -40,7 +39,7 @@ impl OptionalSrtpPhones {
             phones.remove(&phone);
             return;
         }
-        // They are found again by their next calls.
+        // Later calls repopulate the cache.
         if phones.len() >= PHONES_MAX {
             phones.clear();
         }
@@ -48,19 +47,17 @@ impl OptionalSrtpPhones {
     }
 }
 
-/// Our offer in its forms.
+/// The variants of our SDP offer.
 pub(super) struct OfferVariants {
-    /// The one to begin with.
     pub(super) first: String,
-    /// Those for a far end that refuses it, in the order in which they are tried.
+    /// Tried in order if the far end rejects `first`.
     pub(super) others: Vec<String>,
-    /// The phone, if it gets each offer with and without a choice.
+    /// Set if the phone is offered both the strict and the opportunistic variants.
     pub(super) phone: Option<PhoneContact>,
 }
 
-/// The forms of an offer to a phone that is called on this path. Over a path that others can read, there is
-/// only the one with a choice: a phone that insists would not be protected there. `fuller` is the offer with
-/// further codecs, which comes last.
+/// Builds the offer variants for a phone on this flow. An unencrypted flow gets only the opportunistic variant, since
+/// SRTP would not protect the call there. `extended` is the offer with additional codecs, and is tried last.
 pub(super) fn offer_variants(
     shared: &Shared,
     (target, flow): (&LegTarget, &Flow),
@@ -82,8 +79,8 @@ pub(super) fn offer_variants(
     OfferVariants { first, others: std::iter::once(second).chain(fuller).collect(), phone: Some(phone) }
 }
 
-/// The far end answers our first offer. Notes which form of it was sent last: the answer is to that one, and
-/// further offers follow on it.
+/// Records which variant of our initial offer was sent last: the far end's answer refers to it, and later offers build
+/// on it.
 pub(super) fn record_accepted_variant(shared: &Shared, leg: LegId) {
     let taken = shared.legs.with_entry(leg, |entry| {
         let offer = entry.sip.as_ref().and_then(Leg::dialog)?.local_sdp?;

@@ -1,4 +1,4 @@
-//! Outgoing legs: the path to the phone, and the SDP offer.
+//! Outgoing legs: flow selection and the initial INVITE with its SDP offer.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -35,14 +35,12 @@ use crate::trunk::carrier::{self, InviteRoute};
 use crate::trunk::dns::{self, protocol_of};
 use crate::trunk::routing;
 
-/// How long a phone that a dead node was ringing keeps its old INVITE. If it has just been
-/// answered, it repeats its 200 within this time and can be sent a BYE; a new INVITE before
-/// that would find it busy.
+/// How long to wait for a phone to release the INVITE of a failed node. If it has just answered, it retransmits its 200
+/// within this time and can be sent a BYE; a new INVITE before that would find it busy.
 const RUNG_MAX: Duration = Duration::from_secs(2);
-/// How often it is checked whether that is over.
 const RUNG_LOOK: Duration = Duration::from_millis(10);
 
-/// What selects the source address of a request: its call's anchor, and its trunk.
+/// The call's anchor address and trunk, which select the source address of a request.
 type Origin<'a> = (IpAddr, Option<&'a TenantKey<TrunkName>>);
 
 pub(crate) fn to_sip_flow(flow: &FlowRef) -> Flow {
@@ -54,13 +52,13 @@ pub(crate) fn to_sip_flow(flow: &FlowRef) -> Flow {
     }
 }
 
-/// The proxies that requests to this phone go through, the nearest first (RFC 3327).
+/// The route set from the phone's Path header, nearest proxy first (RFC 3327).
 pub(crate) fn route_set(target: &LegTarget) -> &[String] {
     target.flow.as_ref().map_or(&[], |flow| &flow.path)
 }
 
-/// True for the host of a trunk of any site. Registered phones are not called at a port there that
-/// only their Contact names: the trunk would take the call for one of ours.
+/// Whether `host` belongs to a trunk of any site. A registered phone on such a host is never called at a port taken
+/// from its Contact, because the trunk would accept the INVITE as one of our outbound calls.
 pub(crate) fn is_trunk_host(shared: &Shared, host: IpAddr) -> bool {
     let host = host.to_canonical();
     let state = shared.state.read();
@@ -71,21 +69,21 @@ pub(crate) fn is_trunk_host(shared: &Shared, host: IpAddr) -> bool {
     })
 }
 
-/// An address of a host that has not sent anything by then is left for the next one of that host.
+/// Time without a response after which the call fails over to the host's next address.
 const ADDRESS_HEARD_WITHIN: Duration = Duration::from_secs(2);
-/// Its leg ends by then, so that its channel is free for the next attempt where no other was.
+/// Time after which the unresponsive leg ends, so that the next attempt can use its channel if no other is free.
 const ADDRESS_GIVEN_UP: Duration = Duration::from_secs(3);
 
-/// A phone that has not even sent 100 or 180 by then is not there: its INVITE has been repeated
-/// three times. The next phone or agent is rung, or the caller is told.
+/// A phone that has not sent 100 or 180 by then, after three INVITE retransmissions, is unreachable. The next phone or
+/// agent is tried, or the call fails.
 const PHONE_HEARD_WITHIN: Duration = Duration::from_secs(4);
-/// The same for a phone that left its last call without any response and was not heard since. Its INVITE
-/// has been repeated twice by then.
+/// The shorter timeout (two retransmissions) for a phone that did not respond to its last INVITE and has sent nothing
+/// since.
 const SILENT_HEARD_WITHIN: Duration = Duration::from_secs(2);
 
 impl LegTable {
-    /// Says in the log that a leg gets no audio: once in [`limits::FULL_NOTE_INTERVAL`], because
-    /// without free ports that is so for each call.
+    /// Logs a media setup failure, at most once per [`limits::OVERLOAD_LOG_INTERVAL`], because port exhaustion affects
+    /// every call.
     pub(super) fn log_no_audio(&self, leg: LegId, why: &SessionError) {
         let mut noted = self.without_audio.lock();
         let (last, others) = *noted;
@@ -98,8 +96,8 @@ impl LegTable {
     }
 }
 
-/// How much the legs of a call need their ports. Of many emergency calls of one extension, the first
-/// get the last ports.
+/// The RTP port priority of a call's legs. If one extension places many emergency calls, only the first ones get the
+/// last ports.
 fn need(state: &State, call: &CallRow) -> PortPriority {
     if call.emergency.is_some() && state.has_emergency_precedence(call) {
         PortPriority::Urgent
@@ -108,16 +106,16 @@ fn need(state: &State, call: &CallRow) -> PortPriority {
     }
 }
 
-/// How long a phone may leave its INVITE without any response.
+/// How long to wait for a phone's first response to an INVITE.
 fn phone_patience(shared: &Shared, call: &CallRow, leg: LegId) -> Duration {
     let state = shared.state.read();
     let was_silent = |leg| state.was_unresponsive(&call.tenant, leg);
     if call.leg(leg).is_some_and(was_silent) { SILENT_HEARD_WITHIN } else { PHONE_HEARD_WITHIN }
 }
 
-/// Takes ports for a phone that rings beside others for a caller at an extension, so that no
-/// extension takes all ports by calling many phones at once. Those of the first phone were taken when
-/// the call began. Agents are not counted: each of them is offered one caller at a time.
+/// Reserves ports from the calling extension's quota for each additional forked phone, so that one extension cannot
+/// exhaust the ports by ringing many phones. The first phone's ports were reserved at call setup. Agents are exempt,
+/// since each is offered one call at a time.
 fn further_ports(shared: &Shared, call: &CallRow, leg: LegId) -> Result<Option<RtpPortPermit>, Cause> {
     let is_phone = |row: &LegRow| matches!(row.role, LegRole::Extension(_));
     let earlier = call.legs.iter().filter(|row| row.id < leg);
@@ -144,7 +142,7 @@ impl NodeLegs {
         priority.unwrap_or(PortPriority::Ordinary)
     }
 
-    /// The terms of a leg's session; `None` if there is no such leg.
+    /// The media policy for a leg's session; `None` if there is no such leg.
     pub(super) fn media_policy(&self, leg: LegId) -> Option<MediaPolicy> {
         let shared = &self.shared;
         let known = |entry: &mut LegEntry| {
@@ -166,8 +164,8 @@ impl NodeLegs {
         Some(MediaPolicy::new(shared, call, place, trunk.as_ref()).with_srtp(secure))
     }
 
-    /// The codecs of a caller, as another party is offered them: those of the session or, while
-    /// the choice is open, all that the caller has offered and may have.
+    /// The caller's codecs to offer to another party: those of its session or, while the codec can still change, all
+    /// permitted codecs in its offer.
     fn codecs_of(&self, caller: LegId) -> Vec<Codec> {
         let terms = self.media_policy(caller);
         let may_upgrade = self.shared.engine.has_capacity(MediaWorkload::Transcoding);
@@ -182,7 +180,7 @@ impl NodeLegs {
         codecs
     }
 
-    /// The codec of the party with whom a caller is about to talk, if that party has agreed on one.
+    /// The negotiated codec of the party that a caller is about to be bridged to, if any.
     pub(super) fn peer_codec(&self, caller: LegId) -> Option<Codec> {
         let others: Vec<LegId> = self.shared.with_call(caller, |_, call| {
             let legs = call.legs.iter().map(|row| row.id);
@@ -194,14 +192,14 @@ impl NodeLegs {
             let agreed = entry.session.as_ref()?.agreed.as_ref()?;
             Some((entry.answered, agreed.codec))
         };
-        // One that has answered counts more than one that sends early media.
+        // Prefer an answered leg to one with early media.
         let agreed = others.iter().filter_map(agreed);
         let agreed = agreed.max_by_key(|(is_answered, _)| *is_answered);
         agreed.map(|(_, codec)| codec)
     }
 
-    /// True while the phone of a leg still has an INVITE or call of a node that died, or of the call in
-    /// which it was asked before the caller was passed on.
+    /// Whether a leg's phone still has an INVITE or call from a failed node, or from the consultation that preceded a
+    /// transfer.
     pub(super) fn has_stale_call(&self, call: &CallRow, leg: LegId) -> bool {
         let Some(target) = call.leg(leg).and_then(|row| row.target.as_ref()) else {
             return false;
@@ -217,6 +215,7 @@ impl NodeLegs {
     /// Sends the INVITE as soon as the phone's old call is over.
     pub(super) fn invite_when_free(&self, call: &CallRow, leg: LegId) {
         orphaned_legs::end_due_legs(&self.shared);
+        // The entry lets a hangup during the wait end the leg, which `is_invite_pending` then sees.
         self.shared.legs.insert_placeholder(call, leg);
         let (own, call) = (self.clone(), call.clone());
         task::spawn(async move {
@@ -232,7 +231,7 @@ impl NodeLegs {
         });
     }
 
-    /// Sends the INVITE, or reports that it is not possible.
+    /// Sends the INVITE, or reports the leg as ended if that fails.
     pub(super) fn send_invite(&self, call: &CallRow, leg: LegId) {
         if let Err(cause) = self.try_invite(call, leg) {
             self.shared.legs.ensure(call, leg, false);
@@ -242,16 +241,16 @@ impl NodeLegs {
 
     fn try_invite(&self, call: &CallRow, leg: LegId) -> Result<(), Cause> {
         let shared = &self.shared;
-        // First cancel what rang at this phone before.
+        // Cancel any orphaned INVITE to this phone first.
         orphaned_legs::end_due_legs(shared);
         let row = call.leg(leg).ok_or(Cause::FAILURE)?;
         let target = row.target.as_ref().ok_or(Cause::FAILURE)?;
         let (way, flow) = self.invite_route(call, leg, target)?;
-        // If it says nothing or refuses, the call goes on to another address of this host.
+        // On a timeout or rejection, the call fails over to another address of this host.
         let other_than = Some(flow.remote).filter(|_| way.flows.len() > 1);
         let secure = shared.state.read().leg_security(call, row);
         if secure == EncryptionPolicy::Required && !is_secure_flow(&flow) {
-            // Anybody on the way could read our keys.
+            // The SDP would expose the SRTP keys to anyone on the path.
             return Err(Cause::UNENCRYPTED);
         }
         let caller = call.caller().map(|row| row.id);
@@ -264,7 +263,7 @@ impl NodeLegs {
         if let Some(Err(SessionError::Open(_))) = urgent.map(|caller| self.make_answer(caller)) {
             return Err(Cause::CONGESTION);
         }
-        // A supervisor hears several parties added up, which has no sound above 4 kHz.
+        // A supervisor hears a narrowband (4 kHz) mix, so the caller's codecs do not matter.
         let talks = caller.filter(|_| !matches!(role, LegRole::Supervisor(_)));
         let codecs = talks.map_or_else(Vec::new, |caller| self.codecs_of(caller));
         let ports = further_ports(shared, call, leg)?;
@@ -280,7 +279,7 @@ impl NodeLegs {
             session.enable_webrtc();
         }
         let offer = session.offer();
-        // A carrier gets G.722 unasked only if the site names it.
+        // A carrier is offered G.722 only if the site lists it explicitly.
         let may_be_wide = trunk.is_none() || !terms.codecs.is_empty();
         let fuller = session.fallback_offer().filter(|_| may_be_wide);
         let offers = optional_srtp::offer_variants(shared, (target, &flow), secure, (offer, fuller));
@@ -294,10 +293,12 @@ impl NodeLegs {
         entry.recovery.clone_from(&recovery);
         let continued = row.continued_epoch();
         entry.has_stale_offer = continued.is_some();
+        // A continued INVITE keeps its original epoch, from which its Call-ID, tag and branch are derived.
         let token = LegToken { index: leg.index(), n: leg.n(), epoch: continued.unwrap_or(call.epoch) };
         let endpoint = shared.endpoint().ok_or(Cause::FAILURE)?;
         entry.sip_call_id = endpoint.token_key().call_id(token);
         endpoint.correlate(&entry.sip_call_id, call.legs.iter().map(|leg| &leg.sip_call_id));
+        // Before the INVITE is sent: events for a leg without an entry are dropped.
         shared.legs.insert(leg, entry);
         let mut to = way.uri.clone();
         to.params.clear();
@@ -324,7 +325,7 @@ impl NodeLegs {
         }
         headers.extend(trunk.is_some().then(early_media_supported));
         headers.extend(diversion::headers(shared, call, row, &to, &way.host));
-        // Another exchange may send the call back to us; a phone that registered does not.
+        // Another PBX may loop the call back to us; a registered phone will not.
         if target.flow.is_none() {
             headers.extend(self.max_forwards(call));
         }
@@ -344,7 +345,7 @@ impl NodeLegs {
             headers,
             credentials: way.credentials,
             resumed_epoch: continued.map(|_| call.epoch),
-            // A carrier charges for such an answer, so the limits have to learn of it.
+            // A carrier bills an answer that crosses our CANCEL, so it must count towards the limits.
             keeps_crossed: language.is_some() || matches!(role, LegRole::Trunk(..)),
             heard_within: match patience {
                 Some((_, given_up)) => given_up,
@@ -364,7 +365,7 @@ impl NodeLegs {
         Ok(())
     }
 
-    /// Max-Forwards for calls that this one leads to: one less than its caller has written.
+    /// Max-Forwards for the outgoing legs of a call: the caller's value minus one.
     fn max_forwards(&self, call: &CallRow) -> Option<(HeaderName, String)> {
         let caller = call.caller()?.id;
         let kept = self.shared.legs.with_entry(caller, |entry| entry.kept.clone());
@@ -372,7 +373,7 @@ impl NodeLegs {
         Some((HeaderName::MaxForwards, left.to_string()))
     }
 
-    /// The way to the far end of a leg, and which of its paths is taken.
+    /// The route to a leg's far end, and the flow selected from it.
     pub(super) fn invite_route(
         &self,
         call: &CallRow,
@@ -396,7 +397,7 @@ impl NodeLegs {
         Ok((way, flow))
     }
 
-    /// Reports an outgoing leg to which no response at all has come in time.
+    /// Reports an outgoing leg that gets no response within `timeout`.
     fn watch(&self, leg: LegId, sip: Leg, patience: Duration, (remote, other_than): (SocketAddr, Option<SocketAddr>)) {
         let shared = Arc::clone(&self.shared);
         task::spawn(async move {
@@ -404,7 +405,7 @@ impl NodeLegs {
             if sip.has_response() {
                 return;
             }
-            // Without its lease this node sends nothing, so that the silence proves nothing.
+            // A node without a lease sends nothing, so a missing response proves nothing.
             if shared.cluster.lease_valid() {
                 shared.names.mark_unresponsive(remote);
             }
@@ -412,10 +413,10 @@ impl NodeLegs {
         });
     }
 
-    /// The paths to a phone, fixed device or trunk, the best first. Only a host name has several,
-    /// which `draw` orders.
+    /// The flows to a phone, static device or trunk, best first. Only a host name yields several, ordered by
+    /// `srv_seed`.
     pub(crate) fn flows(&self, (address, trunk): Origin<'_>, target: &LegTarget, uri: &Uri, draw: u64) -> Vec<Flow> {
-        // The first proxy of a path stands for the phone, which we may be unable to reach directly.
+        // With a Path, the next hop is its first proxy: the phone may not be directly reachable.
         let proxy = route_set(target).first();
         let proxy = proxy.and_then(|proxy| NameAddr::parse(proxy));
         let hop = Hop { uri: proxy.as_ref().map_or(uri, |proxy| &proxy.uri), is_proxy: proxy.is_some() };
@@ -435,8 +436,8 @@ impl NodeLegs {
         flow.into_iter().collect()
     }
 
-    /// True while the node that accepted the connection still holds its address, unless the connection is known
-    /// to be lost (see [`bindings::current_target`]). If that is this node, it also knows whether there is a connection.
+    /// Whether the node that accepted a connection still holds its address, and the connection is not known to be lost
+    /// (see [`bindings::current_target`]). For a local connection, also checks that it is open.
     fn connected(&self, flow: &FlowRef) -> bool {
         let holder = self.shared.state.read().holder(flow.local.ip());
         let endpoint = self.shared.endpoint();
@@ -446,15 +447,15 @@ impl NodeLegs {
     }
 }
 
-/// True for the Contact of a phone in a browser: no other phone signals over WebSocket (RFC 7118 §5.2).
+/// Whether a Contact belongs to a browser phone: no other phone signals over WebSocket (RFC 7118 §5.2).
 fn is_browser(contact: &Uri) -> bool {
     Protocol::from_uri(contact).is_some_and(Protocol::is_websocket)
 }
 
-/// Why a leg fails to which no path leads.
+/// The hangup cause for a leg that has no usable flow.
 fn no_way(is_trunk: bool, target: &LegTarget) -> Cause {
-    // The host of a trunk may have no address yet: then the next one is tried. A phone that has lost its
-    // connection comes back, and its agent has missed nothing.
+    // A trunk's host may not be resolved yet, in which case the next trunk is tried. A disconnected phone will
+    // reconnect, so this must not count as a missed call for its agent.
     if is_trunk {
         strowger_model::trunk::UNREACHABLE
     } else if target.flow.is_some() {
@@ -464,14 +465,14 @@ fn no_way(is_trunk: bool, target: &LegTarget) -> Cause {
     }
 }
 
-/// Where a request to a phone goes next, by its Contact or Path.
+/// The next hop to a phone, from its Contact or Path.
 struct Hop<'a> {
     uri: &'a Uri,
     is_proxy: bool,
 }
 
-/// How long an address may send nothing: until the call is tried elsewhere, and until its leg ends.
-/// It is less than the trunk allows as long as its host has other addresses.
+/// The response timeouts for one address: until failover, and until the leg is aborted. The trunk's timeouts are capped
+/// while its host has other addresses.
 fn patience_of(next: Duration, end: Option<Duration>, has_others: bool) -> (Duration, Option<Duration>) {
     if has_others {
         let end = end.map(|end| end.min(ADDRESS_GIVEN_UP));
@@ -480,8 +481,8 @@ fn patience_of(next: Duration, end: Option<Duration>, has_others: bool) -> (Dura
     (next, end)
 }
 
-/// The end of a leg whose far end has refused the call or said nothing. If another address of its
-/// host may take the call, the end names the address that did not (RFC 3263 §4.3).
+/// The `Ended` event for a leg that was rejected or timed out. If the call may fail over to another address of the
+/// host, the event names the address that failed (RFC 3263 §4.3).
 pub(super) fn failure_event(shared: &Shared, leg: LegId, cause: Cause) -> LegEvent {
     let called = shared.legs.with_entry(leg, |entry| entry.other_than).flatten();
     LegEvent::Ended {
@@ -497,7 +498,7 @@ pub(super) fn undelivered_cause(shared: &Shared, leg: LegId) -> Cause {
     shared.trunk_of(leg).map_or(Cause::from_status(503), |_| strowger_model::trunk::UNREACHABLE)
 }
 
-/// The paths from a service address to the host of a URI, the best first.
+/// The flows from a service address to the host of a URI, best first.
 pub(crate) fn flows_to(shared: &Shared, uri: &Uri, (from, trunk): Origin<'_>, draw: u64) -> Vec<Flow> {
     let remotes = shared.names.remotes(uri, shared.families_at(from), draw);
     let flow = |to: dns::ResolvedAddress| {
@@ -511,14 +512,13 @@ fn new_flow(protocol: Protocol, from: IpAddr, to: SocketAddr, ports: SipPorts) -
     Flow::new(protocol, SocketAddr::new(from, ports.port(protocol)), to)
 }
 
-/// The path to a phone that registered over UDP, or whose connection is gone. Over TLS and WebSocket there
-/// is none then: phones and browsers take no connections there, and come back by themselves.
+/// The flow to a phone that registered over UDP, or whose connection is closed. There is none for TLS and WebSocket:
+/// those clients do not accept connections, and reconnect on their own.
 ///
-/// It is called from the service address at which it registered, because a NAT or firewall lets in
-/// nothing else, and only at the host from which its REGISTER came. Its Contact and Path may name
-/// another port there, but never another host: otherwise a stolen password would make this exchange
-/// call a third party, or a carrier that accepts our calls by their source address. On the host of
-/// a trunk they may not even name a port.
+/// The phone is called from the service address that it registered with, because a NAT or firewall admits nothing else,
+/// and only at the source host of its REGISTER. Its Contact and Path may name another port on that host, but never
+/// another host: otherwise a stolen password could make us call a third party, or a carrier that authenticates us by
+/// source address. On a trunk's host they may not even change the port.
 fn to_registered(
     registered: &FlowRef,
     hop: &Hop<'_>,
@@ -531,17 +531,17 @@ fn to_registered(
     if !matches!(registered.transport, Transport::Udp | Transport::Tcp) {
         return None;
     }
-    // On this machine a phone may connect from another of its addresses than that at which it listens.
+    // A phone on this host may connect from one local address and listen on another.
     let is_here = |at: &SocketAddr| at.ip().to_canonical().is_loopback();
     let is_there = |named: &SocketAddr| {
         named.ip().to_canonical() == remote.ip().to_canonical() || (is_here(named) && is_here(&remote))
     };
     if registered.transport == Transport::Tcp {
-        // A phone on this machine may name its address in the local network, and listen only there.
+        // A phone on this host may advertise its LAN address and listen only there.
         let is_ours = |named: &SocketAddr| is_here(&remote) && is_this_machine(named.ip());
-        // Any other phone whose Contact names another host is behind a NAT, which lets no connection in.
+        // Any other phone whose Contact names another host is behind a NAT, which blocks inbound connections.
         let named = named.filter(|named| hop.is_proxy || is_there(named) || is_ours(named))?;
-        // The port of the old connection takes no calls.
+        // The source port of the old connection is not a listening port.
         let host = if is_ours(&named) { named.ip() } else { remote.ip() };
         let listens = SocketAddr::new(host, named.port());
         return (!is_trunk).then(|| new_flow(Protocol::Tcp, address, listens, ports));
@@ -567,17 +567,16 @@ mod tests {
         let ports = SipPorts::default();
         let (udp, tcp, tls) = (Transport::Udp, Transport::Tcp, Transport::Tls);
         for (transport, uri, is_proxy, is_trunk, expected) in [
-            // The Contact of a phone behind a NAT, of one that knows its public address, and of
-            // one that names somebody else.
+            // The Contact is behind a NAT, is the public address, or names a third party.
             (udp, "sip:1@192.168.7.20", false, false, "203.0.113.5:40001"),
             (udp, "sip:1@203.0.113.5:40001", false, false, "203.0.113.5:40001"),
             (udp, "sip:0900@198.51.100.1", false, false, "203.0.113.5:40001"),
-            // The Path of a proxy: its port, but no other host.
+            // A proxy's Path may change the port, but not the host.
             (udp, "sip:203.0.113.5:5080;lr", true, false, "203.0.113.5:5080"),
             (udp, "sip:198.51.100.1;lr", true, false, "203.0.113.5:40001"),
             (udp, "sip:proxy.example;lr", true, false, "203.0.113.5:40001"),
             (udp, "sip:203.0.113.5:5060;lr", true, true, "203.0.113.5:40001"),
-            // A connection that is gone.
+            // Closed connections.
             (tcp, "sip:1@203.0.113.5:5062", false, false, "203.0.113.5:5062"),
             (tcp, "sip:1@192.168.7.20:5062", false, false, ""),
             (tcp, "sip:198.51.100.1:5080;lr", true, false, "203.0.113.5:5080"),

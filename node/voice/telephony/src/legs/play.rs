@@ -1,4 +1,4 @@
-//! Sounds for legs that this node plays itself: announcements, prompts, music and tones.
+//! Local playback on legs: announcements, prompts, music on hold and tones.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,8 +20,8 @@ use crate::audio::playback::{self, leg_key, system_prompt};
 use crate::streams::bot;
 
 const CONFIRMATION_MS: u32 = 600;
-/// If the end of a sound has not been reported this long after it was due, it never will be.
-/// Then the call is told, since it would wait for ever.
+/// Grace period for the engine to report the end of a playback. After that the end is reported here, or the call would
+/// wait forever.
 const SLACK: Duration = Duration::from_secs(5);
 
 impl LegTable {
@@ -29,13 +29,14 @@ impl LegTable {
         PlayToken(self.plays.fetch_add(1, Ordering::Relaxed) + 1)
     }
 
-    /// The call and the sound to which a finished play belongs. `None` if the leg hears something
-    /// else by now, or if the next stretch of a recording follows.
+    /// Completes a playback, and returns its call and audio. `None` if it has been superseded, or if the next chunk of
+    /// a recording follows.
     pub fn finish_play(&self, leg: LegId, token: PlayToken) -> Option<(CallId, Audio)> {
         let next = self.next_token();
         let played = self.with_entry(leg, |entry| {
             let playing = entry.playing.as_mut();
             let (playing, _) = playing.filter(|(playing, _)| *playing == token)?;
+            // Each chunk gets a new token, so that the previous chunk's completion timeout cannot end it.
             *playing = next;
             let goes_on = entry.goes_on.take();
             if goes_on.is_some_and(|goes_on| goes_on.send(next).is_ok()) {
@@ -47,7 +48,7 @@ impl LegTable {
         played.flatten()
     }
 
-    /// Notes that a sound begins to play. `None` if there is no such leg.
+    /// Registers a new playback and returns its token. `None` if there is no such leg.
     pub fn next_play(&self, leg: LegId, audio: Audio) -> Option<PlayToken> {
         let token = self.next_token();
         self.with_entry(leg, |entry| {
@@ -58,14 +59,14 @@ impl LegTable {
         Some(token)
     }
 
-    /// Music that legs should hear and that does not play yet.
+    /// Music on hold that legs are waiting for, but that has not started.
     pub fn missing_music(&self) -> BTreeSet<BlobId> {
         let legs = self.legs.lock();
         let missing = legs.values().filter_map(|entry| entry.missing());
         missing.map(|(_, blob)| blob).collect()
     }
 
-    /// Starts the missing music. The legs cannot change meanwhile what they should hear.
+    /// Starts the missing music. The table stays locked, so no leg's audio can change in the meantime.
     pub fn play_missing_music(&self, play: impl Fn(LegId, BlobId, PlayToken) -> bool) {
         for (leg, entry) in &mut *self.legs.lock() {
             if let Some((token, blob)) = entry.missing() {
@@ -122,7 +123,7 @@ impl NodeLegs {
                 let others: Vec<_> = others.iter().copied().map(leg_key).collect();
                 engine.stop_playing(key).and_then(|()| engine.mix(key, &others))
             }
-            // The mix goes on after the tone.
+            // The mix resumes after the tone.
             Audio::Notice(..) => {
                 self.play(leg, audio.clone());
                 Ok(())
@@ -175,7 +176,7 @@ impl NodeLegs {
             let length = Duration::from_millis(u64::from(CONFIRMATION_MS));
             begun.is_ok().then_some(Some(length))
         };
-        // The length of the sound, if it has one and plays.
+        // `None` if playback did not start; otherwise its duration, if finite.
         let begun = match audio {
             Audio::Say(language, announcement) => once(playback::announcement(shared, leg, language, announcement)),
             Audio::Prompt(blob)
@@ -196,7 +197,7 @@ impl NodeLegs {
             | Audio::Mailbox(MailboxAudio::Tone, _) => tone(Tone::Confirmation),
             Audio::Tone(ConfirmationTone::Refused) | Audio::Notice(ConfirmationTone::Refused, _) => tone(Tone::Refusal),
             Audio::Ringing => {
-                // A caller without a media session was sent 180, and makes its own ringback.
+                // A caller without a media session was sent 180, and generates local ringback.
                 let ringback = Tone::Ringback(playback::tone_zone(shared, leg));
                 let _ = engine.play_tone(key, ringback, None, token);
                 Some(None)
@@ -226,12 +227,11 @@ impl NodeLegs {
         }
     }
 
-    /// Makes sure that the call learns of the end of a sound even if the engine does not report it.
+    /// Reports the end of a playback to the call if the engine fails to.
     pub(super) fn arm_play_timeout(&self, leg: LegId, token: PlayToken, length: Duration) {
         let shared = Arc::clone(&self.shared);
         task::spawn(async move {
-            // Nothing is sent, and nothing ends, before the far end has described its audio, or
-            // before the ACK of a caller who must send one.
+            // Playback does not advance until the far end has sent its SDP, and any required ACK has arrived.
             let state = |entry: &mut LegEntry| entry.is_playing(token).then(|| entry.is_heard());
             while let Some(heard) = shared.legs.with_entry(leg, state).flatten() {
                 tokio::time::sleep(length + SLACK).await;
@@ -244,7 +244,7 @@ impl NodeLegs {
     }
 }
 
-/// The name of a sound for the log. Values in a text may be a customer's.
+/// Describes audio for the log. TTS text is omitted, because it may contain customer data.
 fn told(audio: &Audio) -> String {
     match audio {
         Audio::Text(..) => "TTS prompt with variables".to_owned(),

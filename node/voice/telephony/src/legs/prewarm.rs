@@ -1,12 +1,12 @@
-//! Opens the ports for the talks of a node that is about to be declared down.
+//! Pre-warms RTP ports for the calls of a node that is about to be declared down.
 //!
-//! The nodes need time to agree that one of them is gone: some milliseconds after the end of its process, and a
-//! quarter of a second after its machine has fallen silent. Reading checkpoints and opening ports is most of what
-//! remains to be done then, so the node that would get the calls does that meanwhile.
+//! The cluster needs time to agree that a node has failed: a few milliseconds after a process exit, and a quarter of a
+//! second after a host goes silent. Most of the remaining failover work is reading checkpoints and opening ports, so
+//! the node that would inherit the calls does that in the meantime.
 //!
-//! No sound and no SIP message leaves the node on such a guess. The legs are not bridged, have no dialog, and are not in
-//! the table of legs. Packets reach them only if the dead process ran on the same machine. The legs are used only if the
-//! log gives this node exactly the call that it has foreseen ([`super::fast_resume`]). Otherwise they are closed.
+//! Pre-warming is speculative and sends no RTP or SIP. The legs are not bridged, have no dialog, and are not in the leg
+//! table. They receive packets only if the failed process ran on the same host. They are used only if the log assigns
+//! this node exactly the predicted call ([`super::fast_resume`]), and are closed otherwise.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -24,48 +24,48 @@ use super::fast_resume::{bridged_pair, cpu_count, in_parallel};
 use super::resume::{ResumeTiming, ResumedLeg};
 use super::{LegTable, NodeLegs};
 
-/// How long ports stay open for a node that is not declared down.
+/// How long pre-warmed ports stay open if the node is not declared down.
 const KEPT: Duration = Duration::from_secs(1);
-/// How often it is checked meanwhile whether they can still be of use. Nodes on one machine share their ports, so
-/// another node may wait for them.
+/// Interval for closing pre-warmed ports that are no longer needed. Nodes on one host share a port range, so another
+/// node may be waiting for them.
 const LOOK: Duration = Duration::from_millis(10);
 
-/// The talks that this node expects to take over.
+/// The calls that are expected to fail over to this node.
 #[derive(Default)]
 pub(super) struct Prewarm {
     talks: Mutex<HashMap<CallId, Box<PrewarmedCall>>>,
-    /// Held for reading while a talk is opened.
+    /// Read-locked while a call is being pre-warmed.
     opening: RwLock<()>,
-    /// When a node was last about to be reported as silent.
+    /// When a node was last reported as nearly silent.
     faded_at: Mutex<Option<Instant>>,
 }
 
 impl Prewarm {
-    /// True if a node has just fallen silent, as that of a machine without power does.
+    /// Whether a node's heartbeats have just stopped, as after a power loss.
     pub(super) fn follows_heartbeat_loss(&self) -> bool {
         self.faded_at.lock().is_some_and(|at| at.elapsed() < KEPT)
     }
 }
 
-/// A talk that this node expects to take over.
+/// A two-party call that is expected to fail over to this node.
 pub(super) struct PrewarmedCall {
-    /// Its row as it would be then.
+    /// The predicted row after the failover.
     pub(super) call: CallRow,
     pub(super) talk: [LegId; 2],
-    /// Those of them that could be opened.
+    /// The legs of the pair that could be opened.
     pub(super) legs: Vec<(LegId, ResumedLeg)>,
-    /// Its owner and epoch so far.
+    /// The owner and epoch before the failover.
     before: (NodeId, u32),
     until: Instant,
 }
 
 impl LegTable {
-    /// True while the ports of a call are open because this node expects to take it over.
+    /// Whether a call has pre-warmed ports on this node.
     pub(super) fn is_prewarmed(&self, call: CallId) -> bool {
         self.foresight.talks.lock().contains_key(&call)
     }
 
-    /// True if both legs of a talk were opened for it as it is now.
+    /// Whether both legs of a call are pre-warmed for exactly this row.
     pub fn is_prewarm_current(&self, call: &CallRow) -> bool {
         let talks = self.foresight.talks.lock();
         let is_ready = |one: &PrewarmedCall| one.legs.len() == one.talk.len() && one.call == *call;
@@ -73,11 +73,11 @@ impl LegTable {
     }
 }
 
-/// Gets ready for each death that is in sight, for ever.
+/// Pre-warms for each suspected node failure. Never returns.
 pub async fn run_prewarm(shared: Arc<Shared>) {
     let mut events = shared.cluster.events();
     let legs = NodeLegs::new(Arc::clone(&shared));
-    // One processor is left to the nodes, so that they agree as soon as ever.
+    // Leave one CPU for Raft, so that pre-warming does not delay the failover decision.
     let threads = cpu_count() - 1;
     loop {
         let has_talks = !shared.legs.foresight.talks.lock().is_empty();
@@ -96,7 +96,7 @@ pub async fn run_prewarm(shared: Arc<Shared>) {
             Ok(ClusterEvent::Liveness { node, liveness: Liveness::Dead { certain: true, .. } }) => {
                 get_ready(&shared, NodeId(node), threads).await
             }
-            // After a lost event the takeover only takes longer.
+            // A lost event only makes the failover slower.
             Ok(_) | Err(RecvError::Lagged(_)) => {}
             Err(RecvError::Closed) => return,
         }
@@ -110,6 +110,8 @@ async fn get_ready(shared: &Arc<Shared>, node: NodeId, threads: usize) {
     let opened = in_parallel(calls, threads, move |&(call, anchor)| {
         let foresight = &legs.shared.legs.foresight;
         let _opening = foresight.opening.read();
+        // Checked under the `opening` lock, which guarantees that nothing is pre-warmed after `await_prewarm` for a
+        // call that has already moved.
         let is_open = |row: &&CallRow| row.owner == node && !legs.shared.legs.is_prewarmed(call);
         let row = legs.shared.state.read().calls.get(&call).filter(is_open).cloned();
         let mut row = row.filter(|_| legs.has_ports_to_spare())?;
@@ -127,12 +129,12 @@ async fn get_ready(shared: &Arc<Shared>, node: NodeId, threads: usize) {
 }
 
 impl NodeLegs {
-    /// Waits for talks that are being opened just now. Of calls that this node owns, none is opened afterwards.
+    /// Waits for pre-warming in progress. No call that this node owns is pre-warmed afterwards.
     pub(super) fn await_prewarm(&self) {
         drop(self.shared.legs.foresight.opening.write());
     }
 
-    /// The talk as it was foreseen, if its call has come just so. Otherwise its legs are closed.
+    /// Takes a pre-warmed call if its row matches the prediction. Otherwise closes its legs.
     pub(super) fn take_prewarmed(&self, call: CallId) -> Option<Box<PrewarmedCall>> {
         let foreseen = self.shared.legs.foresight.talks.lock().remove(&call)?;
         if self.shared.state.read().calls.get(&call) == Some(&foreseen.call) {
@@ -142,7 +144,7 @@ impl NodeLegs {
         None
     }
 
-    /// Closes the legs that were opened for a call, if any, so that its actor can open them.
+    /// Closes a call's pre-warmed legs, if any, so that its actor can open them.
     pub(super) fn discard_prewarmed(&self, call: CallId) {
         let foreseen = self.shared.legs.foresight.talks.lock().remove(&call);
         if let Some(foreseen) = foreseen {
@@ -150,30 +152,32 @@ impl NodeLegs {
         }
     }
 
-    /// A guess must not take the ports that a real call needs.
+    /// Speculation must not use up ports that real calls need.
     fn has_ports_to_spare(&self) -> bool {
         let (engine, state) = (&self.shared.engine, self.shared.state.read());
-        // Behind a public address each service address has only its part of the ports.
+        // Behind a public address, the port range is divided among the service addresses.
         let is_divided = state.sites.values().any(|row| row.site.public.is_some());
         let parts = if is_divided { state.addresses.len() } else { 1 };
         engine.ports_in_use() * parts * 2 < engine.ports_per_address()
     }
 
-    /// `None` if the call is no talk, or none of its legs can be opened yet.
+    /// `None` if this is not a two-party call, or none of its legs can be opened yet.
     fn open_talk(&self, call: CallRow, before: (NodeId, u32)) -> Option<Box<PrewarmedCall>> {
         let talk = bridged_pair(&call)?;
         let when = ResumeTiming::BeforeDeathOf(before.0);
         let open = |leg| Some((leg, self.resume_media(&call, leg, when).ok()?));
+        // Stop at the first failure, because `resume_and_bridge` matches the open legs to the pair by position.
         let legs: Vec<_> = talk.into_iter().map_while(open).collect();
         (!legs.is_empty()).then(|| Box::new(PrewarmedCall { call, talk, legs, before, until: Instant::now() + KEPT }))
     }
 
-    /// Closes talks that have ended, have gone to another node, or have been expected for too long.
+    /// Closes pre-warmed calls that have ended, moved to another node, or expired.
     fn close_useless(&self) {
         let shared = &self.shared;
         let useless: Vec<Box<PrewarmedCall>> = {
             let (state, now) = (shared.state.read(), Instant::now());
             let is_useless = |call: &CallId, foreseen: &mut Box<PrewarmedCall>| {
+                // The failover may already be committed while fast resume has not taken the call yet.
                 let expected = [foreseen.before, (shared.node, foreseen.call.epoch)];
                 let row = state.calls.get(call);
                 now >= foreseen.until || row.is_none_or(|row| !expected.contains(&(row.owner, row.epoch)))
@@ -190,7 +194,7 @@ impl NodeLegs {
         for (leg, resumed) in foreseen.legs {
             self.close(leg, Some(resumed.entry));
         }
-        // The same ports may be wanted again at once.
+        // The same ports may be needed again immediately.
         self.shared.engine.wake_workers();
     }
 }

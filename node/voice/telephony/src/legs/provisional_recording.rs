@@ -28,7 +28,7 @@ pub(super) struct ProvisionalRecordings {
 }
 
 impl ProvisionalRecordings {
-    /// Hands a recording over to its actor, whichever legs that records.
+    /// Hands a recording over to its actor, even if the actor records different legs.
     pub(super) fn adopt(&self, adopted: &RecordedLegs) {
         let mut calls = self.calls.lock();
         calls.retain(|_, legs| (legs.recording, legs.epoch) != (adopted.recording, adopted.epoch));
@@ -46,7 +46,7 @@ impl NodeLegs {
         self.shared.legs.provisional.started.notify_one();
     }
 
-    /// Stops a call's provisional recording unless its row still asks for exactly that.
+    /// Stops a call's provisional recording unless its row still requires exactly that recording.
     pub(super) fn check_provisional(&self, call: CallId) {
         let shared = &self.shared;
         let mut calls = shared.legs.provisional.calls.lock();
@@ -73,7 +73,7 @@ impl NodeLegs {
     }
 }
 
-/// Stops provisional recordings that their calls no longer ask for. Idle while there are none.
+/// Stops provisional recordings that their calls no longer require. Idle while there are none.
 pub(crate) async fn watch_provisional_recordings(shared: Arc<Shared>) {
     let node = NodeLegs::new(Arc::clone(&shared));
     let provisional = &shared.legs.provisional;

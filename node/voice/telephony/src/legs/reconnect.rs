@@ -1,8 +1,9 @@
-//! Calls to phones that have just lost their connection, because its node died or its service address moved.
-//! They are back within moments (see `stale`). So the INVITE waits a little, and then takes the new
-//! connection. Nobody can connect to a phone over TLS, but many over TCP listen: this node connects to them
-//! meanwhile (see `listening`). The caller hears ringing, not silence. If there is no other phone that could take
-//! the call, it rings so until the phone is back, or as long as any phone may ring.
+//! Calls to phones that have just lost their connection because a node failed or a service address moved.
+//!
+//! Such phones reconnect within moments (see `stale_connections`), so the INVITE is delayed briefly and sent over the
+//! new connection. TLS phones do not accept connections, but many TCP phones do, so this node also tries to connect to
+//! them (see `tcp_fallback`). The caller hears ringback in the meantime. If no other phone could take the call, the
+//! wait lasts until the phone reconnects or the ring timeout expires.
 
 use std::time::{Duration, Instant};
 
@@ -15,16 +16,14 @@ use super::{LegEntry, NodeLegs, report_event, to_sip_flow};
 use crate::failover::orphaned_legs;
 use crate::registrar::bindings::{self, PhoneConnection};
 
-/// A phone that has not come back by then is called as if nothing had happened, unless it is awaited longer (see
-/// [`bindings::awaits_reconnect`]).
+/// After this time the INVITE is sent regardless, unless [`bindings::awaits_reconnect`] extends the wait.
 const WAITS_MAX: Duration = Duration::from_secs(3);
-/// From then on the caller hears ringing. Most phones are back before, and ring or refuse by themselves.
+/// Delay before the caller gets ringback. Most phones reconnect sooner, and send their own response.
 const RINGS_AFTER: Duration = Duration::from_millis(500);
-/// How often it is checked whether the phone is back.
 const LOOK: Duration = Duration::from_millis(20);
 
 impl NodeLegs {
-    /// Sends the INVITE, as soon as the phone has a connection if it has just lost one.
+    /// Sends the INVITE, first waiting for the phone to reconnect if it has just lost its connection.
     pub(super) fn invite_when_connected(&self, call: &CallRow, leg: LegId) {
         match self.connection_to(call, leg) {
             PhoneConnection::Known => self.invite_now(call, leg),
@@ -37,7 +36,7 @@ impl NodeLegs {
         bindings::connection_status(&self.shared.state.read(), call, leg)
     }
 
-    /// Ends the old ringing at the phone of a leg over its new connection. `None` while it has made none.
+    /// Cancels the phone's old INVITE over its new connection. `None` if it has not reconnected.
     pub(super) fn cancel_if_reconnected(&self, call: &CallRow, leg: LegId) -> Option<()> {
         let PhoneConnection::Renewed(new) = self.connection_to(call, leg) else {
             return None;
@@ -51,7 +50,7 @@ impl NodeLegs {
         let new = || LegEntry::new(call.id, call.address, false).into();
         self.shared.legs.legs.lock().entry(leg).or_insert_with(new);
         let (own, call) = (self.clone(), call.clone());
-        // There may be a connection already that this node has made for an earlier call: it is used at once.
+        // An outbound connection from an earlier call is reused immediately.
         let way = own.tcp_flow(&call, leg);
         task::spawn(async move {
             let listens = async {
@@ -62,7 +61,7 @@ impl NodeLegs {
             };
             let connection = tokio::select! {
                 connection = own.returned(&call, leg) => connection,
-                // A phone that does not listen is waited for.
+                // If the phone does not accept connections, keep waiting for it to reconnect.
                 true = listens => PhoneConnection::Known,
             };
             if !own.is_invite_pending(&call, leg) {
@@ -75,8 +74,8 @@ impl NodeLegs {
         });
     }
 
-    /// Waits until the phone is back, but not for long if others can take the call, nor for a leg that is not
-    /// wanted any more.
+    /// Waits for the phone to reconnect. Gives up early if another phone can take the call, or if the leg is no longer
+    /// needed.
     async fn returned(&self, call: &CallRow, leg: LegId) -> PhoneConnection {
         let began = Instant::now();
         let mut is_silent = call.leg(leg).is_some_and(bindings::is_extension_leg);
@@ -102,7 +101,7 @@ impl NodeLegs {
         bindings::awaits_reconnect(&self.shared.state.read(), call, leg)
     }
 
-    /// True while a leg that waits for its INVITE is still wanted here.
+    /// Whether this node still has to send the leg's INVITE.
     pub(super) fn is_invite_pending(&self, call: &CallRow, leg: LegId) -> bool {
         let waits = |entry: &mut LegEntry| entry.sip.is_none() && !entry.ended;
         if self.shared.legs.with_entry(leg, waits) != Some(true) {
@@ -116,7 +115,7 @@ impl NodeLegs {
     }
 }
 
-/// The call with another place for the phone of this leg.
+/// A copy of the call with a new target for this leg.
 fn sent_to(call: &CallRow, leg: LegId, target: LegTarget) -> CallRow {
     let mut call = call.clone();
     let row = call.legs.iter_mut().find(|row| row.id == leg);

@@ -1,4 +1,4 @@
-//! Legs whose sound is recorded: talks, and what callers speak into mailboxes and for flows.
+//! Recording of legs: calls, voicemail, and caller input for IVR flows.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,8 +26,8 @@ use crate::audio::playback::{self, leg_key};
 use crate::limits;
 use crate::streams::listen;
 
-/// The end of what somebody has spoken may be missing, samples: the recorder makes whole frames, and clocks
-/// differ a little.
+/// Samples that may be missing from the end of a recording: the recorder writes whole frames, and clocks differ
+/// slightly.
 const TOLERATED: u64 = RATE * 3 / 10;
 
 /// Samples since a recording began.
@@ -36,7 +36,7 @@ fn samples(began_at: TimeMs, now: TimeMs) -> u64 {
 }
 
 impl NodeLegs {
-    /// Records these legs from now on. If their call is recorded already, that goes on with them.
+    /// Starts recording these legs. If their call is already being recorded, that recording continues with them.
     pub(super) fn start_recording(&self, tape: &RecordedLegs) {
         self.shared.legs.provisional.adopt(tape);
         if let Some((leg, silence_ms)) = tape.customers.first().or(tape.others.first()).zip(tape.silence_ms) {
@@ -75,13 +75,13 @@ impl NodeLegs {
         listen::mute(&self.shared, tape);
         if tape.silence_ms.is_some() {
             let screening = screen_voicemail(Arc::clone(&self.shared), tape.recording);
-            // After that, the state machine delivers the message unscreened.
+            // After this timeout, the state machine delivers the message unchecked.
             task::spawn(tokio::time::timeout(Duration::from_millis(MESSAGE_SAVED_MS), screening));
         }
         self.shared.recordings.untrack_silence(tape.recording);
     }
 
-    /// Ends the words of a caller who says nothing for so long, as if the caller had pressed #.
+    /// Ends a caller's recording after `timeout` of silence, as if the caller had pressed #.
     fn heed_silence(&self, leg: LegId, id: RecordingId, most: Duration) {
         if !self.shared.recordings.track_silence(id) {
             return;
@@ -100,7 +100,7 @@ impl NodeLegs {
         });
     }
 
-    /// Waits until two nodes have what the far end of a leg has spoken, and says so.
+    /// Reports to the call once a caller's recording is stored on two nodes, or replication has timed out.
     pub(super) fn report_when_replicated(&self, leg: LegId, spoken: CallerRecording) {
         let shared = Arc::clone(&self.shared);
         let now = shared.state.read().meta.now;
@@ -112,7 +112,7 @@ impl NodeLegs {
             let end = samples(spoken.since, ended_at.unwrap_or(now));
             let copied = has_copies(&shared, recording, end);
             let copied = tokio::time::timeout(limits::MESSAGE_COPIED, copied).await;
-            // A flow asks again if the caller has said nothing.
+            // A flow re-prompts if the caller said nothing.
             let is_answer = row.is_some_and(|row| row.answers.is_some());
             let kept = AudioSaveResult {
                 recording,
@@ -143,7 +143,7 @@ async fn screen_voicemail(shared: Arc<Shared>, message: RecordingId) {
             _ => return,
         }
     };
-    // Audio that is still missing then makes the recording incomplete, and it is delivered.
+    // If audio is still missing after the timeout, the recording counts as incomplete and is delivered.
     let _ = tokio::time::timeout(limits::MESSAGE_WRITTEN, wait_written(&shared, message, end)).await;
     let catalog = Catalog::new(&shared.cluster, &shared.vault);
     let is_silent = vad::classify(&catalog, message, end).await == Content::Silence;
@@ -161,7 +161,7 @@ async fn wait_written(shared: &Arc<Shared>, id: RecordingId, end: u64) {
         let places = places.unwrap_or_default().into_iter();
         let ends = places.map(|(_, place)| place.at + u64::from(place.samples));
         let is_written = ends.max().unwrap_or(0) + TOLERATED >= end;
-        // Also after the last check: a final chunk shorter than the tolerance may be on its way.
+        // Sleep even after the last check: a final chunk shorter than the tolerance may be in flight.
         tokio::time::sleep(limits::MESSAGE_LOOK).await;
         if is_written {
             return;
@@ -169,7 +169,7 @@ async fn wait_written(shared: &Arc<Shared>, id: RecordingId, end: u64) {
     }
 }
 
-/// Waits until the sound of a recording is here up to this sample, and another node has all of it too.
+/// Waits until a recording is written up to sample `end` and fully replicated to another node.
 async fn has_copies(shared: &Arc<Shared>, id: RecordingId, end: u64) {
     wait_written(shared, id, end).await;
     loop {

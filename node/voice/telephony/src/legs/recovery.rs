@@ -26,7 +26,7 @@ use crate::registrar::bindings;
 const REINVITE_TIMEOUT: Duration = Duration::from_secs(4);
 /// Registrations are polled, because any node may commit them.
 const POLL: Duration = Duration::from_millis(100);
-/// From then on, any reachable phone of the extension will do.
+/// After this time, any reachable phone of the extension may be redialled.
 const OTHER_PHONE_AFTER: Duration = Duration::from_millis(LEG_RECOVERY_MS / 2);
 /// Lets a single-line phone process the BYE before the next INVITE.
 const REDIAL_PAUSE: Duration = Duration::from_millis(300);
@@ -100,7 +100,7 @@ pub(super) fn begin(shared: &Arc<Shared>, leg: LegId, loss: Loss) -> Option<()> 
         Some((call.epoch.saturating_add(row.epochs), row.external.is_some()))
     })?;
     if is_external {
-        // A redial over a trunk would need a channel and a bill of its own.
+        // A redial over a trunk would need another channel and be billed separately.
         report_event(shared, leg, LegEvent::DialogLost);
         shared.legs.with_entry(leg, |entry| entry.refused = Some(Cause::SILENCE));
         NodeLegs::new(Arc::clone(shared)).end(leg, Cause::SILENCE);
@@ -116,6 +116,7 @@ pub(super) fn begin(shared: &Arc<Shared>, leg: LegId, loss: Loss) -> Option<()> 
         Some(entry.session.as_ref().is_some_and(MediaSession::is_held))
     })??;
     info!(%leg, ?loss, "dialog lost in failover; redialling the phone");
+    // The old dialog is imported again with its own sink, so that its events no longer reach the call.
     sip.detach();
     let (sender, requests) = mpsc::channel(OLD_REQUESTS_MAX);
     let sink: LegSink = Arc::new(move |_, event| {
@@ -138,7 +139,7 @@ pub(super) fn begin(shared: &Arc<Shared>, leg: LegId, loss: Loss) -> Option<()> 
         last_attempt: None,
         dead_targets: Vec::new(),
         began: Instant::now(),
-        // Replacing a call that the phone holds would open its microphone unasked.
+        // Replacing a held call would open the phone's microphone without the user's consent.
         next: if was_held { Step::Ring } else { Step::Replace },
     };
     report_event(shared, leg, LegEvent::DialogLost);
@@ -179,6 +180,7 @@ impl Redial {
             state.call_of_leg(self.leg).is_some_and(|call| !self.owns(call))
         };
         if !has_new_owner {
+            // A new owner resumes the old dialog and repeats the recovery, so only the current owner may send the BYE.
             self.end_old_dialog();
         } else if let Some(old) = self.old.take() {
             old.detach();
@@ -194,6 +196,7 @@ impl Redial {
         let (call, Recovery { is_dialling, is_undelivered, .. }) = self.current()?;
         if let Some((target, step)) = self.last_attempt.take_if(|_| is_undelivered) {
             self.dead_targets.push(target);
+            // An INVITE that never reached the phone does not use up its step.
             self.next = step;
         }
         // A phone that accepts Replaces sends a BYE too.
@@ -225,6 +228,7 @@ impl Redial {
         if is_same_phone && self.next == Step::Replace {
             self.next = Step::Ring;
             let Dialog { call_id, local_tag, remote_tag, .. } = &self.dialog;
+            // The tags are from the phone's point of view: `to-tag` is its local tag (RFC 3891 §3).
             return self.invite(target, Some(format!("{call_id};to-tag={remote_tag};from-tag={local_tag}")));
         }
         self.next = Step::GiveUp;
@@ -289,6 +293,7 @@ impl Redial {
 
     fn invite(&self, target: LegTarget, replaces: Option<String>) -> Option<()> {
         let shared = &self.node.shared;
+        // Read again, because the recovery may have ended or the call moved during `REDIAL_PAUSE`.
         let (mut call, _) = self.current()?;
         // Each recovery has a commit of its own, so the log index makes the token unique.
         let retries = u64::try_from(self.dead_targets.len()).ok()?;

@@ -1,6 +1,5 @@
-//! The numbers to which a phone that does not answer redirects its calls (RFC 3261 §21.3):
-//! Contact URIs become numbers as the site writes them. `apply` decides whether the call may go
-//! there.
+//! SIP redirects (RFC 3261 §21.3): converts Contact URIs to numbers in the site's format. `apply` decides whether the
+//! call may be forwarded there.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -13,8 +12,8 @@ use strowger_state::State;
 use super::super::Shared;
 use crate::limits;
 
-/// The numbers among the redirect targets of a leg's phone, in their order. 305 asks for a
-/// proxy and 380 for another service, so they name no number to ring.
+/// The numbers among a phone's redirect targets, in order. 305 (Use Proxy) and 380 (Alternative Service) name no number
+/// to ring.
 pub(super) fn redirect_numbers(shared: &Shared, leg: LegId, status: u16, places: &[Uri]) -> Vec<String> {
     match status {
         300..=302 => numbers_from_uris(shared, leg, places),
@@ -22,7 +21,7 @@ pub(super) fn redirect_numbers(shared: &Shared, leg: LegId, status: u16, places:
     }
 }
 
-/// A number that somebody has dialled with keys at the far end of a leg, as the site writes it.
+/// Normalises a number dialled by DTMF on a leg to the site's format.
 pub(super) fn normalize_dialled(shared: &Shared, leg: LegId, text: String) -> String {
     let Some(site) = shared.site_of(leg) else {
         return text;
@@ -31,8 +30,8 @@ pub(super) fn normalize_dialled(shared: &Shared, leg: LegId, text: String) -> St
     shared.directories.for_site(&site).resolve(&site, &dialled)
 }
 
-/// True for a host that means this exchange when a phone of this extension writes it: an address, a domain of the site,
-/// or the name that the phone has for its server. Another name belongs to another company, whose users may have the
+/// Whether `host`, in a URI from this extension's phone, refers to this PBX: an IP address, a site domain, or the
+/// server name that the phone registered with. Any other name belongs to another organisation, whose users may have the
 /// same numbers.
 fn is_server(state: &State, phone: Option<&TenantKey<Extension>>, host: &str) -> bool {
     let is_address = host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
@@ -43,8 +42,7 @@ fn is_server(state: &State, phone: Option<&TenantKey<Extension>>, host: &str) ->
         || registered.is_some_and(|row| row.uses_server_name(host))
 }
 
-/// The numbers that URIs from the far end of a leg stand for; an URI that leads elsewhere stands
-/// for none.
+/// Converts URIs from a leg's far end to numbers, skipping those of foreign hosts.
 pub(super) fn numbers_from_uris(shared: &Shared, leg: LegId, places: &[Uri]) -> Vec<String> {
     let found = shared.with_call(leg, |state, call| {
         let site = Arc::clone(state.site(&call.tenant)?);
@@ -73,7 +71,7 @@ mod tests {
 
     use super::*;
 
-    /// 1001 is registered with this name as its server.
+    /// A state in which extension 1001 is registered with this server name.
     fn state(server: &str) -> State {
         let mut state = State::default();
         let flow = FlowRef {

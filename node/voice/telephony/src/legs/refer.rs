@@ -1,6 +1,5 @@
-//! The transfer button of phones (REFER): the address it names becomes a number as the site writes
-//! it, or the party that the phone has asked first becomes a leg. `apply` decides whether the other
-//! party may go there.
+//! Phone-initiated transfers (REFER). The Refer-To URI is converted to a number in the site's format or, for an
+//! attended transfer, to the consultation leg. `apply` decides whether the transfer is allowed.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -16,8 +15,8 @@ use super::super::Shared;
 use super::{LegEntry, log_leg_error, redirect, report_event};
 use crate::signalling::replaces::{catch_up, find_leg, leg_without_tag, unapplied_index};
 
-/// Takes in the REFER of a leg. Trunks, strangers, legs without a talk, and those that have asked
-/// for too many changes are refused at once.
+/// Handles a REFER. It is rejected immediately from trunks, guests, unconnected legs, and legs over the change rate
+/// limit.
 pub(super) fn on_refer(shared: &Arc<Shared>, leg: LegId, request: u32, (to, replaces): (&Uri, Option<&Replaces>)) {
     let found = shared.with_call(leg, |state, call| {
         // The old owner of the leg may have committed this request.
@@ -47,6 +46,7 @@ pub(super) fn on_refer(shared: &Arc<Shared>, leg: LegId, request: u32, (to, repl
     };
     let (shared, to, replaces) = (Arc::clone(shared), to.clone(), replaces.cloned());
     task::spawn(async move {
+        // The dialog in Replaces belongs to a log entry that this node has not applied yet.
         catch_up(&shared, index).await;
         pass(&shared, leg, request, (&to, replaces.as_ref()), false);
     });

@@ -1,8 +1,8 @@
-//! Changes of a session: those that the far end asks for by re-INVITE, UPDATE or PRACK, and the
-//! answers to our own re-INVITEs. Those that the other far end has to agree to are in `fax`.
+//! Session renegotiation: offers from the far end by re-INVITE, UPDATE or PRACK, and the answers to our own re-INVITEs.
+//! Offers that must be relayed to the other leg are handled in `fax`.
 //!
-//! A change is answered after its commit. So the far end of a leg has an allowance for changes and
-//! transfers together: a stolen password does not fill the log of all nodes.
+//! A change is answered only after it is committed. Changes and transfers therefore share a per-leg rate limit, so that
+//! a stolen password cannot be used to flood the Raft log.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -21,28 +21,27 @@ use crate::limits;
 use crate::registrar::bindings;
 
 impl LegEntry {
-    /// Takes a change or transfer from the allowance of the far end; false when nothing is left.
+    /// Counts a session change or transfer against the leg's rate limit. Returns false if it is exceeded.
     pub(super) fn check_change_rate_limit(&mut self, now: Instant) -> bool {
         let (burst, every) = (limits::LEG_CHANGES_BURST, limits::LEG_CHANGE_EVERY);
         self.changes.try_acquire(burst, every, now)
     }
 
-    /// True while a phone whose connection was lost with its node may not have connected anew. It
-    /// does so at the latest when it registers again.
+    /// Whether a phone that lost its connection in a failover may still reconnect. It does so at its next registration
+    /// at the latest.
     pub(super) fn is_reconnect_pending(&self) -> bool {
         let resumed_at = self.resumed_at;
         resumed_at.is_some_and(|at| at.elapsed() < limits::TCP_RETURN_MAX)
     }
 }
 
-/// The far end wants to change the session.
+/// Handles a re-INVITE or UPDATE from the far end.
 pub(super) fn on_offer(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
     let Some(sip) = shared.legs.sip_leg(leg) else {
         return;
     };
     let Some(sdp) = sdp else {
-        // The far end asks us for an offer: offer the session in force again. The answer comes in
-        // the ACK and is committed.
+        // Delayed offer: re-offer the current session. The answer arrives in the ACK and is committed.
         let offer = shared.legs.with_entry(leg, |entry| {
             let may_change = entry.check_change_rate_limit(Instant::now());
             may_change.then(|| entry.session.as_mut().map(MediaSession::offer))
@@ -64,7 +63,7 @@ pub(super) fn on_offer(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
     });
     match considered.flatten() {
         Some(Ok((true, ..))) => {
-            // A refresh of the session changes nothing, so it waits for no commit.
+            // A session refresh changes nothing, so it needs no commit.
             let answer =
                 shared.legs.with_entry(leg, |entry| entry.session.as_mut()?.commit_offer(&shared.engine)).flatten();
             log_leg_error(leg, sip.accept_reinvite(answer));
@@ -76,6 +75,7 @@ pub(super) fn on_offer(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
                     entry.session.as_mut()?.discard_offer();
                     return None;
                 }
+                // The stored INVITE has only the initial offer and answer, so the dialog is checkpointed from now on.
                 entry.kept = None;
                 Some(entry.checkpoint(&shared.vault))
             });
@@ -95,8 +95,7 @@ pub(super) fn on_offer(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
     }
 }
 
-/// The far end wants to change the session before the call is answered. Nothing of that session is
-/// committed yet, so the answer waits for nothing.
+/// Handles an offer in an early dialog. The session is not committed yet, so it is answered immediately.
 pub(super) fn on_early_offer(shared: &Shared, leg: LegId, sdp: &str) {
     let Some(sip) = shared.legs.sip_leg(leg) else {
         return;
@@ -116,8 +115,7 @@ pub(super) fn on_early_offer(shared: &Shared, leg: LegId, sdp: &str) {
     log_leg_error(leg, done);
 }
 
-/// A caller has acknowledged our answer. If the caller has changed the session before, another node
-/// has to know that too.
+/// Handles a caller's ACK: checkpoints the session if it was renegotiated in the early dialog.
 pub(super) fn checkpoint_early_session(shared: &Shared, leg: LegId) {
     let has_changed = shared.legs.with_entry(leg, |entry| {
         let session = entry.session.as_ref().filter(|_| entry.kept.is_some());
@@ -129,8 +127,8 @@ pub(super) fn checkpoint_early_session(shared: &Shared, leg: LegId) {
     }
 }
 
-/// Asks a far end whether it knows the call, by a re-INVITE that offers the session as it is. A
-/// phone that has restarted answers 481, and the leg ends.
+/// Probes a dialog with a re-INVITE that offers the unchanged session. A phone that has restarted responds with 481,
+/// and the leg ends.
 pub(crate) fn probe_dialog(shared: &Shared, leg: LegId) {
     let call_ids: Vec<String> = {
         let state = shared.state.read();
@@ -139,7 +137,7 @@ pub(crate) fn probe_dialog(shared: &Shared, leg: LegId) {
         ids.into_iter().flatten().map(str::to_owned).collect()
     };
     let asked = shared.legs.with_entry(leg, |entry| {
-        // Between two pauses in speech it need not be asked again, unless its program has restarted.
+        // Do not probe at every pause in speech, unless the phone has restarted.
         let is_known = entry.questioned.as_ref().is_some_and(|(at, known)| {
             at.elapsed() < limits::QUESTION_EVERY && call_ids.iter().all(|id| known.contains(id))
         });
@@ -147,8 +145,7 @@ pub(crate) fn probe_dialog(shared: &Shared, leg: LegId) {
             return None;
         }
         entry.questioned = Some((Instant::now(), call_ids));
-        // A far end that does not know yet where its leg has moved is told by another re-INVITE,
-        // which asks the same.
+        // A moved leg already has a re-INVITE pending, which doubles as the probe.
         let sip = entry.sip.clone().filter(|_| entry.is_settled())?;
         Some((sip, entry.session.as_ref()?.current_sdp()?))
     });
@@ -179,9 +176,9 @@ pub(super) fn on_probe_rejected(shared: &Shared, leg: LegId, status: u16) {
     }
 }
 
-/// The far end has answered our re-INVITE: it knows where its leg is now, or still knows the call.
+/// Handles the answer to our re-INVITE, which either announced a new address or probed the dialog.
 pub(super) fn on_answer(shared: &Arc<Shared>, leg: LegId, sdp: &str) {
-    // It has not hung up while nobody heard it.
+    // The dialog is alive, so no BYE was lost.
     shared.legs.with_entry(leg, |entry| entry.doubted = false);
     if fax::on_answer(shared, leg, sdp) {
         return;
@@ -204,7 +201,7 @@ pub(super) fn on_answer(shared: &Arc<Shared>, leg: LegId, sdp: &str) {
     match confirmed.flatten() {
         Some(Ok(true)) => renewed(shared, leg),
         Some(Ok(false)) | None => {}
-        // The session stays as it was agreed before.
+        // The previously negotiated session stays in effect.
         Some(Err(why)) => debug!(%leg, %why, "unacceptable SDP answer to dialog probe"),
     }
 }

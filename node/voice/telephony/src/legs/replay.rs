@@ -1,8 +1,8 @@
-//! Plays a recording at a phone. It is fetched in short stretches, each while the one before plays, so that
-//! a long one begins soon and takes little memory.
+//! Plays a recording to a leg. It is fetched in short chunks, each while the previous one plays, so that a long
+//! recording starts quickly and uses little memory.
 //!
-//! Invariants: as soon as the leg is to hear something else, no further stretch is fetched; if no node has the sound,
-//! the call learns that, and not that it was played.
+//! Invariants: no further chunk is fetched once the leg's audio has changed; if no node has the audio, it is reported
+//! as missing, not as played.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,8 +18,7 @@ use super::{LegEntry, NodeLegs, report_event};
 use crate::audio::playback::{self, leg_key};
 
 impl NodeLegs {
-    /// Plays a recording from so many milliseconds on, as soon as its sound is here: other nodes may
-    /// have it.
+    /// Plays a recording from an offset in milliseconds. The audio may have to be fetched from other nodes.
     pub(super) fn replay(&self, play: (LegId, PlayToken), from: (RecordingId, u64)) {
         let own = self.clone();
         task::spawn(async move { own.play_stretches(play, from).await });
@@ -47,7 +46,7 @@ impl NodeLegs {
             let sound = layout.mono_audio(&catalog, id, &stretch).await;
             if let Some(before) = before.take() {
                 let Ok(next) = before.await else {
-                    // The leg hears something else by now.
+                    // The playback has been superseded.
                     return;
                 };
                 token = next;
@@ -57,6 +56,8 @@ impl NodeLegs {
             let is_last = stretch.end >= layout.samples;
             let (goes_on, ended) = oneshot::channel();
             let begins = |entry: &mut LegEntry| {
+                // The token is checked and the chunk started under one lock, so that a stale chunk cannot replace newer
+                // audio.
                 let engine = &shared.engine;
                 let begins = entry.is_playing(token) && engine.play(leg_key(leg), clip, Repeat::Once, token).is_ok();
                 if begins && !is_last {

@@ -1,14 +1,14 @@
-//! Legs of this node whose messages went by way of another node that has died.
+//! Reroutes this node's legs whose signalling was relayed through a node that has failed.
 //!
-//! A phone is called from the service address at which it has registered, whichever node has the call. Where no other
-//! node can have that address, it dies with its node. The talk goes on, but all that the phone says to us would be lost,
-//! also its BYE. So a re-INVITE gives it the address of the call as new Contact (RFC 3261 §12.2).
+//! A phone is called from the service address that it registered with, whichever node owns the call. If no other node
+//! can take that address over, it is lost with its node. Media continues, but the phone's requests, including its BYE,
+//! would be lost. So a re-INVITE gives it the call's address as the new Contact (RFC 3261 §12.2).
 //!
-//! The phone is asked by OPTIONS first. Behind a NAT it may hear nothing from another address, and a re-INVITE without
-//! an answer would end its talk.
+//! The phone is probed with OPTIONS first: a NAT may drop packets from another address, and an unanswered re-INVITE
+//! would end the call.
 //!
-//! A phone behind NAT or on a connection is followed to its next registration instead. If its RTP stops before that, the
-//! leg is recovered.
+//! A phone behind NAT or on a connection is followed to its next registration instead. If its RTP stops before that,
+//! the leg is recovered.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -32,7 +32,6 @@ use crate::audio::playback::leg_key;
 use crate::registrar::bindings;
 use crate::signalling::options;
 
-/// How often it is checked whether an address is lost.
 const LOOK: Duration = Duration::from_millis(200);
 /// Time until the next attempt, if a phone did not answer or its leg was busy.
 const AGAIN: Duration = Duration::from_secs(5);
@@ -40,7 +39,7 @@ const AGAIN: Duration = Duration::from_secs(5);
 const RTP_TIMEOUT: Duration = Duration::from_secs(4);
 
 impl LegTable {
-    /// The selected legs whose messages leave from one of these addresses.
+    /// The selected legs whose signalling uses one of these local addresses.
     fn by_way_of(&self, addresses: &[IpAddr], is_selected: fn(&LegEntry) -> bool) -> Vec<LegId> {
         let settled: Vec<_> = {
             let legs = self.legs.lock();
@@ -80,7 +79,8 @@ pub async fn watch_relayed_legs(shared: Arc<Shared>) {
     }
 }
 
-/// Fails the offers that ring through a lost address. Their answer cannot arrive, and a timeout would count as missed.
+/// Fails the agent offers that are ringing via a lost address. Their answer cannot arrive, and a timeout would count as
+/// a missed call.
 fn withdraw_offers(node: &NodeLegs, lost: &[IpAddr]) {
     let shared = &node.shared;
     let rings = |entry: &LegEntry| !(entry.incoming || entry.answered || entry.ended) && entry.recovery.is_none();
@@ -93,7 +93,7 @@ fn withdraw_offers(node: &NodeLegs, lost: &[IpAddr]) {
     }
 }
 
-/// Tells a far end to send to the address of its call, if it can be reached from there.
+/// Moves a dialog to its call's address by re-INVITE, if the far end is reachable from there.
 async fn lead_here(shared: Arc<Shared>, leg: LegId) -> Option<()> {
     let known = |entry: &mut LegEntry| Some((entry.address, entry.sip.clone()?));
     let (address, sip) = shared.legs.with_entry(leg, known)??;
@@ -117,6 +117,7 @@ async fn await_registration(shared: Arc<Shared>, leg: LegId) -> Option<()> {
     let mut packets = None;
     while began.elapsed() < RTP_TIMEOUT {
         tokio::time::sleep(LOOK).await;
+        // Stop if the dialog has moved by other means, such as `reroute`.
         sip.flow().filter(|flow| *flow == dialog.flow)?;
         let binding = {
             let state = shared.state.read();

@@ -1,8 +1,7 @@
-//! Resumes legs of another owner from their checkpoints.
+//! Resumes legs of a previous owner from their checkpoints.
 //!
-//! If the service address came here with the call, the leg gets the same address and ports, and
-//! the far end notices nothing. If the call had to move to another address, the far end is told
-//! by a re-INVITE at once.
+//! If the service address moved with the call, the leg keeps its address and ports, and the failover is transparent to
+//! the far end. If the call had to move to another address, a re-INVITE is sent immediately.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -38,19 +37,17 @@ use crate::failover::checkpoint::{Checkpoint, SrtpCheckpoint};
 use crate::signalling::leg_events;
 use crate::trunk::carrier;
 
-/// For this long after a service address has moved here, its old holder may still have the RTP
-/// ports of its calls.
+/// How long the previous holder of a service address may still have its RTP ports bound.
 const PORTS_FOLLOW: Duration = Duration::from_millis(500);
-/// How long after its commit our answer to a caller may still be without an ACK (64 · T1).
+/// How long after its commit our 200 to a caller may still be unacknowledged (64 · T1).
 const ANSWER_REPEATED_MS: u64 = 32_000;
-/// How long a far end may answer that it is busy with a re-INVITE of its own. It sent that to
-/// the old address, and an INVITE lives for 64 · T1.
+/// How long the far end may reject our re-INVITE because one of its own is pending. It sent that one to the old
+/// address, and an INVITE transaction lasts 64 · T1.
 const BUSY_MAX: Duration = Duration::from_secs(40);
-/// Pause before it is told again. The SIP leg has tried several times already.
+/// Delay before the re-INVITE is retried. The SIP leg has already retried several times.
 const TELL_AGAIN: Duration = Duration::from_secs(1);
 
-/// The far end of a resumed leg that sends no audio for this long is asked whether it is still
-/// there: its BYE may have been lost with the old owner.
+/// A resumed leg that receives no RTP for this long is probed, because its BYE may have been lost with the old owner.
 const UNHEARD_MAX: Duration = Duration::from_secs(3);
 
 pub(super) enum ResumeError {
@@ -63,49 +60,47 @@ fn unusable(why: impl std::fmt::Display) -> ResumeError {
     ResumeError::Unusable(why.to_string())
 }
 
-/// The part of a leg that is resumed after its sound.
+/// The signalling state of a leg, which is resumed after its media.
 pub(super) struct StoredDialog {
     signalling: Signalling,
-    /// For a leg that has moved: our answer to the first offer and our new offer, both with the new place.
+    /// For a moved leg: our answer to the initial offer and our new offer, both with the new address.
     moved: Option<(String, String)>,
-    /// The epoch under which this node signals for it.
+    /// The epoch under which this node signals for the leg.
     epoch: u32,
-    /// The encryption that the row knows of.
+    /// The SRTP state in the committed checkpoint.
     encryption: SrtpCheckpoint,
-    /// The service address that faces its far end.
+    /// The service address that faces the far end.
     pub(super) face: IpAddr,
 }
 
-/// A checkpoint as the SIP endpoint takes it.
+/// A checkpoint in the form that the SIP endpoint restores.
 enum Signalling {
     Invite(Box<RestoredInvite>, LegToken),
     Dialog(Box<Dialog>),
 }
 
-/// A leg whose ports are open again.
+/// A leg whose RTP ports have been reopened.
 pub(super) struct ResumedLeg {
-    /// For the table of legs.
     pub(super) entry: Box<LegEntry>,
-    /// The rest of it.
     pub(super) dialog: Box<StoredDialog>,
 }
 
-/// The moment at which the ports of a leg are opened.
+/// When a leg's ports are opened, relative to the failover.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum ResumeTiming {
-    /// This node does not own the call yet, but expects to when that node is declared down.
+    /// Pre-warming: this node expects to own the call once the given node is declared down.
     BeforeDeathOf(NodeId),
-    /// If the ports are taken, it can be tried again.
+    /// If the ports are in use, the attempt fails and can be retried.
     Patiently,
-    /// If they are taken, the leg gets others.
+    /// If the ports are in use, the leg gets new ones.
     Finally,
 }
 
-/// The last SDP of both sides: ours, theirs.
+/// The latest local and remote SDP.
 type Descriptions = (Option<String>, Option<String>);
 
 impl NodeLegs {
-    /// Carries out [`Legs::resume`].
+    /// Implements [`Legs::resume`].
     pub(super) fn resume_leg(&self, call: &CallRow, leg: LegId, patient: bool) -> bool {
         if let Some(row) = call.leg(leg).filter(|row| row.rings_from_other_call()) {
             return self.adopt_ringing(call, row, patient);
@@ -113,6 +108,7 @@ impl NodeLegs {
         if let Some(row) = call.leg(leg).filter(|row| row.continued_epoch().is_some()) {
             return self.continue_invite(call, row);
         }
+        // Pre-warmed legs that fast resume did not take would still hold this leg's ports.
         self.discard_prewarmed(call.id);
         let resumed = self.take_fast_resumed(call, leg).unwrap_or_else(|| {
             if self.shared.legs.with_entry(leg, |entry| !entry.ended) == Some(true) {
@@ -138,8 +134,7 @@ impl NodeLegs {
         }
     }
 
-    /// Takes a leg from another call of this node into this one, as it is. Does nothing for a leg that
-    /// is in this call already.
+    /// Moves a leg unchanged from another call on this node into this one. Does nothing if it is already in this call.
     fn adopt(&self, call: &CallRow, leg: LegId) {
         let adopted = self.shared.legs.with_entry(leg, |entry| {
             let is_new = std::mem::replace(&mut entry.call, call.id) != call.id;
@@ -150,7 +145,7 @@ impl NodeLegs {
         };
         self.set_audio(call.id, leg, Audio::Silence);
         if !incoming {
-            // It may have joined this call with its very answer, which waits for our ACK.
+            // Its answer may be what joined it to this call, in which case it still needs our ACK.
             self.send_ack(leg);
         } else if !answered && call.leg(leg).is_some_and(|row| row.seen == ObservedLegState::Answered) {
             self.answer(leg);
@@ -158,8 +153,8 @@ impl NodeLegs {
         on_actor_started(&self.shared, leg);
     }
 
-    /// Takes a leg that rings from another call of this node into this one. False while that call may
-    /// still send the INVITE, or commit the end of the leg.
+    /// Moves a ringing leg from another call on this node into this one. Returns false while that call may still send
+    /// the INVITE, or commit the end of the leg.
     pub(super) fn adopt_ringing(&self, call: &CallRow, row: &LegRow, patient: bool) -> bool {
         let (shared, leg) = (&self.shared, row.id);
         let is_sent = shared.legs.with_entry(leg, |entry| entry.sip.is_some() && !entry.ended);
@@ -176,7 +171,7 @@ impl NodeLegs {
             }
             return true;
         }
-        // An answer that went to the actor of the other call is not committed there.
+        // An answer delivered to the other call's actor is not committed there, so report it again.
         let answer = shared.legs.with_entry(leg, |entry| {
             entry.call = call.id;
             entry.answered.then(|| entry.answer_details(&shared.vault))
@@ -196,7 +191,7 @@ impl NodeLegs {
         self.resume_dialog(call, leg, dialog)
     }
 
-    /// Opens the ports of a leg as its checkpoint says, and sends nothing.
+    /// Opens a leg's RTP ports from its checkpoint, without sending anything.
     pub(super) fn resume_media(
         &self,
         call: &CallRow,
@@ -214,10 +209,10 @@ impl NodeLegs {
             ResumeTiming::Patiently | ResumeTiming::Finally => false,
         };
         if !self.is_bound(face) && !is_doomed(face) {
-            // Our messages must leave from that address.
+            // Our messages must be sent from that address.
             return Err(ResumeError::Occupied);
         }
-        // Asked first, since the death may be applied at any moment.
+        // Evaluate this first, since the node failure may be applied at any moment.
         let way = checkpoint.flow().local.ip();
         let is_way_doomed = !shared.moves_with(way, face) && is_doomed(way);
         let stays = row.epochs > 0 && self.is_served(checkpoint.flow().local.ip());
@@ -225,14 +220,14 @@ impl NodeLegs {
             self.relocate(&mut checkpoint, call.address);
         }
         if is_way_doomed && checkpoint.flow().local.ip() == way {
-            // Only the death tells whether this way stays of use.
+            // Whether this flow remains usable is known only after the failover.
             return Err(ResumeError::Occupied);
         }
         if let Checkpoint::Invite(kept) = &mut checkpoint
             && row.seen != ObservedLegState::Answered
         {
-            // Give our response another To tag, and so begin another early dialog: a caller who was
-            // sent early media ignores a second SDP in the first one (RFC 3261 §13.2.1).
+            // Use a new To tag, which starts another early dialog: a caller that was sent early media ignores a second
+            // SDP in the first one (RFC 3261 §13.2.1).
             kept.epoch = call.epoch;
         }
         let was_redialled = matches!(&checkpoint, Checkpoint::Dialog(dialog) if dialog.role == Role::Uac);
@@ -249,6 +244,7 @@ impl NodeLegs {
         entry.sound = LegAudioMonitor::resumed();
         entry.connected = shared.state.read().connected_party_before_resume(call, row);
         entry.far = self.far_end(call, row, &checkpoint);
+        // Before the session opens, so that the new stream starts ahead of the old owner's sequence numbers.
         entry.restore_rtp_sequence(encryption.quadrant);
         let source = checkpoint.flow().remote.ip();
         let (signalling, said) = described(&mut entry, checkpoint, leg)?;
@@ -271,13 +267,15 @@ impl NodeLegs {
         entry.restore_srtp(leg, (row.media, encryption.rollovers), &shared.engine);
         if row.role == LegRole::Caller && incoming && !call.from.is_authenticated() {
             let limited = !shared.trusts(source);
+            // Guest limits are per node, so an inherited guest call must count here too.
             entry.place = limited.then(|| shared.strangers.adopt(source, call.address));
         }
         let dialog = Box::new(StoredDialog { signalling, moved, epoch, encryption: entry.srtp_checkpoint(), face });
         Ok(ResumedLeg { entry, dialog })
     }
 
-    /// The address of a resumed leg: that in its SDP if it has come along, since the groups may have changed meanwhile.
+    /// The local address of a resumed leg. Prefers the one in its SDP if that moved with the call, since the address
+    /// groups may have changed.
     fn resumed_address(&self, call: &CallRow, checkpoint: &Checkpoint) -> IpAddr {
         let shared = &self.shared;
         let is_grouped = shared.state.read().has_groups();
@@ -287,13 +285,13 @@ impl NodeLegs {
             .unwrap_or_else(|| shared.address_facing(call.address, &checkpoint.flow()))
     }
 
-    /// True if messages can leave from this service address.
+    /// Whether SIP sockets are bound on this service address.
     pub(super) fn is_bound(&self, address: IpAddr) -> bool {
         let endpoint = self.shared.endpoint();
         endpoint.is_some_and(|endpoint| endpoint.bound_for(address).is_some())
     }
 
-    /// Resumes the signalling of a leg that is in the table of legs. After a failure the leg is gone.
+    /// Resumes the signalling of a leg that is in the leg table. On failure the leg is discarded.
     pub(super) fn resume_dialog(
         &self,
         call: &CallRow,
@@ -318,7 +316,7 @@ impl NodeLegs {
         carrier::configure_leg(shared, State::trunk_of(call, row).as_ref(), &sip);
         let renewed = shared.legs.with_entry(leg, |entry| {
             entry.sip = Some(sip.clone());
-            // The sound has gone on meanwhile, and without the dialog no checkpoint could be made.
+            // Media kept flowing in the meantime, but no checkpoint could be made without the dialog.
             let has_changed = entry.srtp_checkpoint() != stored.encryption;
             has_changed.then(|| entry.checkpoint_event(&shared.vault))?
         });
@@ -334,8 +332,8 @@ impl NodeLegs {
         Ok(())
     }
 
-    /// The far end of a leg, as row and checkpoint describe it. A missing ACK matters only for a
-    /// caller who has proved nothing: we answer again, and the ACK comes again.
+    /// Rebuilds a leg's far end from its row and checkpoint. A missing ACK matters only for an unauthenticated caller:
+    /// the 200 is resent, and the caller acknowledges it again.
     fn far_end(&self, call: &CallRow, row: &LegRow, checkpoint: &Checkpoint) -> FarEnd {
         let host = checkpoint.flow().remote.ip();
         let is_kept = matches!(checkpoint, Checkpoint::Invite(_));
@@ -353,7 +351,7 @@ impl NodeLegs {
         far
     }
 
-    /// The session of an established leg, as it was agreed.
+    /// Restores the negotiated media session of an established leg.
     fn session_of(
         &self,
         (terms, far): (&MediaPolicy, FarEnd),
@@ -378,8 +376,8 @@ impl NodeLegs {
         })
     }
 
-    /// Brings an established dialog back to its state: answered and acknowledged. If the leg has
-    /// moved, the far end is told.
+    /// Restores an established dialog to the answered and acknowledged state, and sends a re-INVITE if the leg has
+    /// moved.
     fn stand_again(&self, call: &CallRow, row: &LegRow, sip: &Leg, moved: Option<(String, String)>) {
         let (shared, leg) = (&self.shared, row.id);
         let now = shared.state.read().meta.now;
@@ -404,14 +402,14 @@ impl NodeLegs {
         if far.may_be_spoofed() && (lacks_ack || moved.is_some()) {
             sip.shorten_ack_timeout();
         }
-        // A caller who came from another call may have had no answer at all. This one is repeated
-        // until the ACK, and the re-INVITE follows then.
+        // A caller that joined from another call may never have received a 200. Retransmit this one until the ACK, and
+        // send the re-INVITE after that.
         let is_first = incoming && row.epochs > 0 && recent && !over_tcp;
         let is_first = is_first && answer.is_some() && moved.is_some();
         let stood = match (incoming, answer, &moved) {
-            // Our ACK may have died with its node. If not, the far end takes this one for a repetition.
+            // Our ACK may have been lost with the node. If not, the far end treats this one as a retransmission.
             (false, _, None) if recent && is_over_udp(sip) => sip.ack(None),
-            // Without our ACK the far end would repeat its answer to an address that is gone.
+            // Without our ACK the far end would retransmit its 200 to an address that is gone.
             (false, _, Some(_)) if recent => sip.ack(None),
             (false, _, _) => sip.restore_acknowledged(),
             (true, None, _) => Ok(()),
@@ -441,14 +439,14 @@ impl NodeLegs {
         }
     }
 
-    /// True while a node serves this address of ours. Then a leg that has joined another call is still
-    /// reached through it, so that a NAT or connection on the way stays of use.
+    /// Whether any node serves this address. If so, a leg that has joined another call keeps using it, which preserves
+    /// its NAT binding or connection.
     fn is_served(&self, address: IpAddr) -> bool {
         self.shared.state.read().is_address_reachable(address)
     }
 
-    /// Changes a checkpoint to another service address of ours, if the leg's own did not come here.
-    /// Over TCP the far end is then called on a new connection, at its Contact.
+    /// Rewrites a checkpoint for another service address, if the leg's own did not move to this node. A TCP far end is
+    /// then reached on a new connection to its Contact.
     fn relocate(&self, checkpoint: &mut Checkpoint, address: IpAddr) {
         match checkpoint {
             Checkpoint::Invite(kept) => {
@@ -463,9 +461,8 @@ impl NodeLegs {
         }
     }
 
-    /// The path to a far end after its leg moved from one address to another. A path through a
-    /// third address of ours (at which the phone registered) stays as long as a node holds that
-    /// address.
+    /// The flow to a far end after its leg moved from `old` to `new`. A flow via a third service address (where the
+    /// phone registered) is kept as long as a node holds that address.
     pub(crate) fn flow_after_move(&self, flow: Flow, old: IpAddr, new: IpAddr) -> Flow {
         let (shared, local) = (&self.shared, flow.local.ip());
         if shared.moves_with(local, new) || (!shared.moves_with(local, old) && self.is_served(local)) {
@@ -480,24 +477,23 @@ impl NodeLegs {
     }
 }
 
-/// True for a leg whose messages may be lost.
 fn is_over_udp(sip: &Leg) -> bool {
     let dialog = sip.dialog();
     dialog.is_some_and(|dialog| dialog.flow.protocol == Protocol::Udp)
 }
 
-/// After a takeover, asks a far end that sends no audio whether it is still there and knows the call.
+/// Probes the dialog if the far end sends no RTP after a failover.
 fn ask_when_unheard(shared: &Arc<Shared>, leg: LegId) {
     let shared = Arc::clone(shared);
     let doubted = shared.silent.is_after_outage(Instant::now());
     task::spawn(async move {
         tokio::time::sleep(UNHEARD_MAX).await;
-        // All legs of a dead node are looked at together, and each answer takes a round of the engine.
+        // All legs of a failed node are checked together, and each query blocks for an engine cycle.
         let own = Arc::clone(&shared);
         let stats = task::spawn_blocking(move || own.engine.stats(leg_key(leg)));
         let packets = match stats.await {
             Ok(Ok(stats)) => stats.packets_received,
-            // Nobody knows, and a question does no harm.
+            // Unknown, but a probe is harmless.
             Ok(Err(MediaError::Overloaded)) => 0,
             // The leg has ended, or yet another node owns it.
             Ok(Err(_)) | Err(_) => return,
@@ -524,7 +520,7 @@ fn ask_when_unheard(shared: &Arc<Shared>, leg: LegId) {
     });
 }
 
-/// Reads the last SDP of both sides from a checkpoint, and gives a caller's INVITE to the entry.
+/// Extracts the signalling state and the latest SDP from a checkpoint, and stores a caller's INVITE in the entry.
 fn described(
     entry: &mut LegEntry,
     checkpoint: Checkpoint,
@@ -557,8 +553,8 @@ pub(super) fn reinvite_if_moved(shared: &Shared, leg: LegId) {
     }
 }
 
-/// A far end refused our re-INVITE. If that was to tell it where its leg is now, it has to
-/// know: the leg is recovered or ends, unless the far end may still accept a later one.
+/// Handles a rejected re-INVITE. If it announced the leg's new address, it is retried while the far end may still
+/// accept it; otherwise the leg is recovered or ended.
 pub(super) fn on_move_rejected(shared: &Arc<Shared>, leg: LegId, status: u16) {
     let moved_at = shared.legs.with_entry(leg, |entry| entry.moved_at).flatten();
     let Some(moved_at) = moved_at else {
@@ -566,7 +562,7 @@ pub(super) fn on_move_rejected(shared: &Arc<Shared>, leg: LegId, status: u16) {
         return renegotiation::on_probe_rejected(shared, leg, status);
     };
     match status {
-        // The dialog is gone, and the signalling has ended it.
+        // The dialog is gone, and the SIP stack has ended it.
         408 | 481 => {}
         491 | 500 if moved_at.elapsed() < BUSY_MAX => {
             let shared = Arc::clone(shared);

@@ -1,7 +1,7 @@
 //! Phones that change their address during a call.
 //!
-//! The SIP leg follows in-dialog requests by itself. This module follows a phone that only re-registers, and carries
-//! either kind of move into the RTP latch and the checkpoint.
+//! The SIP leg follows in-dialog requests automatically. This module follows a phone that only re-registers, and
+//! carries either kind of move into the RTP latch and the checkpoint.
 //!
 //! A phone is recognised by the Call-ID of its registration, which it keeps until it restarts (RFC 3261 §10.2.4). Its
 //! extension, Contact and even `+sip.instance` may be shared with another phone.
@@ -76,7 +76,7 @@ pub(super) fn on_moved(shared: &Shared, leg: LegId) {
     follow_registration(shared, leg);
 }
 
-/// Notes under which registration the leg's phone runs, and moves the dialog if that was refreshed from elsewhere.
+/// Tracks the registration of the leg's phone, and moves the dialog if it was refreshed from another address.
 pub(super) fn follow_registration(shared: &Shared, leg: LegId) -> Option<()> {
     let (call, sip, mut known) = shared.legs.with_entry(leg, |entry| {
         let sip = entry.sip.clone().filter(|_| entry.may_roam())?;
@@ -99,7 +99,7 @@ pub(super) fn follow_registration(shared: &Shared, leg: LegId) -> Option<()> {
 
 /// Updates `known`, and returns the binding to which the phone at `flow` has moved since the last update.
 fn moved_binding<'b>(known: &mut Option<Registration>, bindings: &'b [Binding], flow: Flow) -> Option<&'b Binding> {
-    // Registering at a backup server as well is no move, but a browser has only one connection.
+    // An additional registration at a backup server is not a move, but a browser has only one connection.
     let direct = bindings.iter().filter(|one| {
         (flow.protocol.is_websocket() || one.flow.local.ip() == flow.local.ip()) && one.flow.path.is_empty()
     });
@@ -108,6 +108,7 @@ fn moved_binding<'b>(known: &mut Option<Registration>, bindings: &'b [Binding], 
         let own = direct.clone().filter(|one| one.call_id == call_id);
         own.max_by_key(|one| (one.cseq, is_here(one)))
     };
+    // The dialog has moved on its own, and a refresh from its old address must not move it back.
     known.take_if(|known| known.remote != flow.remote);
     if let Some(known) = known.as_mut()
         && let Some(binding) = latest(&known.call_id).filter(|one| one.cseq > known.cseq && !is_here(one))
@@ -117,6 +118,8 @@ fn moved_binding<'b>(known: &mut Option<Registration>, bindings: &'b [Binding], 
     }
     let here = direct.clone().filter(is_here).max_by_key(|one| one.seen_at)?;
     *known =
+        // Start from the phone's highest CSeq on any flow, so that a binding that already exists is not taken for a
+        // move.
         Some(Registration { call_id: here.call_id.clone(), cseq: latest(&here.call_id)?.cseq, remote: flow.remote });
     None
 }

@@ -15,7 +15,7 @@ impl LegEntry {
         self.far.sequence_start = Some(sequence::after_failover(quadrant));
     }
 
-    /// The event that commits a new quadrant. If the dialog is not ready, the next statistics retry.
+    /// The event that commits a new quadrant. If the dialog is not ready, the next stats report retries.
     fn enter_quadrant(&mut self, quadrant: u8, vault: &Vault) -> Option<LegEvent> {
         // Browsers keep state per SSRC.
         let is_browser = self.session.as_ref()?.dtls_keys().is_some();
@@ -31,6 +31,7 @@ impl LegEntry {
         let previous = std::mem::replace(&mut self.rtp_quadrant, quadrant);
         let event = self.checkpoint_event(vault);
         if event.is_none() {
+            // Roll back, or the next stats report would see no change and never retry.
             self.rtp_quadrant = previous;
         }
         event
@@ -43,6 +44,7 @@ pub(crate) fn on_leg_stats(shared: &Shared, leg: LegId, stats: &LegStats) {
         return;
     };
     if !shared.state.read().has_level(3) {
+        // Quadrants in checkpoints need feature level 3.
         return;
     }
     let enter = |entry: &mut LegEntry| entry.enter_quadrant(quadrant, &shared.vault);

@@ -1,10 +1,8 @@
-//! Screen pop.
+//! Screen pop: the customer record appears on the agent's desktop before the phone rings.
 //!
-//! The customer's card is on an agent's screen before the phone rings.
-//!
-//! The screen learns of the offer from the same commit as this node, but may be connected to another node, and has to
-//! fetch the card. So the INVITE waits a moment. It does not wait for a word from the screen: a screen that is closed or
-//! slow must not hold up a caller.
+//! The desktop learns of the offer from the same commit as this node, but it may be connected to another node, and has
+//! to fetch the record. So the INVITE is delayed briefly. It does not wait for an acknowledgement, because a closed or
+//! slow desktop must not delay a caller.
 
 use std::time::Duration;
 
@@ -14,12 +12,12 @@ use strowger_supervisor::task;
 
 use super::NodeLegs;
 
-/// How long the card is ahead of the INVITE. Another node learns of a commit within 50 ms.
+/// The screen pop's head start on the INVITE. Other nodes learn of a commit within 50 ms.
 const CARD_AHEAD: Duration = Duration::from_millis(150);
 
 impl NodeLegs {
-    /// True if this leg rings an agent who may have a desktop open. An agent who has pressed the
-    /// key to answer has seen the card.
+    /// Whether this leg rings an agent who may have a desktop open. An agent who answered from the desktop has already
+    /// seen the screen pop.
     pub(super) fn needs_screen_pop(&self, call: &CallRow, leg: LegId) -> bool {
         let row = call.leg(leg).filter(|row| !row.answers);
         let Some(LegRole::Agent(agent)) = row.map(|row| &row.role) else {
@@ -30,7 +28,7 @@ impl NodeLegs {
             && self.shared.state.read().agent_has_token(&agent)
     }
 
-    /// Sends the INVITE when the screen has had its time.
+    /// Sends the INVITE after [`SCREEN_POP_LEAD`].
     pub(super) fn invite_after_screen_pop(&self, call: &CallRow, leg: LegId) {
         self.shared.legs.insert_placeholder(call, leg);
         let (own, call) = (self.clone(), call.clone());

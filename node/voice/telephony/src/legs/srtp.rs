@@ -1,8 +1,8 @@
-//! The encryption of legs: how their sound travels, as calls and records say it, what their next owner has to
-//! know of it, and the alarm about packets that cannot be read.
+//! Per-leg SRTP state: the media kind reported in calls and CDRs, the state that is checkpointed for failover, and the
+//! alarm for undecryptable packets.
 //!
-//! A leg is called secure only if that is true for the whole talk: its sound was encrypted at any time, and no
-//! message with a key went over a path that others can read.
+//! A leg counts as secure only if its media was encrypted for the whole call, and no SDP with a key was sent over an
+//! unencrypted flow.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -26,26 +26,25 @@ use crate::audio::srtp_policy::is_secure_flow;
 use crate::failover::checkpoint::SrtpCheckpoint;
 use crate::trunk::rejections;
 
-/// Streams of a far end whose counts are stored: the present one, and the one before.
+/// SSRCs whose rollover counters are stored: the current and the previous one.
 const STREAMS: usize = 2;
-/// Packets with another key in five seconds. A change of keys leaves fewer behind.
+/// Authentication failures in five seconds that indicate a key mismatch. Rekeying causes fewer.
 const UNREADABLE_MIN: u64 = 50;
-/// How often it is checked whether there are such legs.
 const LOOK: Duration = Duration::from_secs(2);
-/// Alarms about single calls at once. A node may report only some alarms, and others matter more.
+/// Maximum concurrent per-call alarms. A node's alarm count is limited, and other alarms matter more.
 const TOLD: usize = 8;
 
 #[derive(Debug, Default)]
 pub(super) struct LegSrtpState {
-    /// How the sound travels, as the call was told last.
+    /// The media kind last reported to the call.
     told: MediaKind,
-    /// Somebody on the way could hear a part of the talk.
+    /// Part of the call was exposed to eavesdropping.
     was_open: bool,
-    /// How far the streams of the far end have counted, the latest last.
+    /// The rollover counters of the far end's streams, most recent last.
     rollovers: Vec<Rollover>,
-    /// Packets with another key, and others, when they were counted last.
+    /// Rejected and accepted packet counts at the last measurement.
     counted: (u64, u64),
-    /// All packets that came lately had another key.
+    /// All recent packets failed SRTP authentication.
     is_unreadable: bool,
 }
 
@@ -64,7 +63,7 @@ impl LegSrtpState {
         self.is_unreadable = unreadable >= UNREADABLE_MIN && now.1 <= before.1;
     }
 
-    /// How the sound travels from now on. `None` if the call knows that.
+    /// Updates the media kind, and returns it if it has changed since the last report.
     fn news(&mut self, is_secure: bool) -> Option<MediaKind> {
         self.was_open |= !is_secure;
         let media = if self.was_open { MediaKind::Rtp } else { MediaKind::Srtp };
@@ -83,8 +82,8 @@ impl LegEntry {
         }
     }
 
-    /// The same session with a new checkpoint. `None` before it is up: its answer brings one. Also while its
-    /// dialog is still to be resumed.
+    /// A `SessionUpdated` event with a fresh checkpoint. `None` before the answer, which carries its own checkpoint,
+    /// and while the dialog has not been resumed.
     pub(super) fn checkpoint_event(&self, vault: &Vault) -> Option<LegEvent> {
         let is_up = self.answered && !self.ended && self.is_negotiated() && self.sip.is_some();
         let session = self.session.as_ref().filter(|_| is_up)?;
@@ -95,7 +94,7 @@ impl LegEntry {
         })
     }
 
-    /// How the sound travels with the session that the next event reports. `None` if the call knows that.
+    /// The media kind to report with the next event; `None` if it is unchanged.
     pub(super) fn media_kind_update(&mut self) -> Option<MediaKind> {
         let is_encrypted = self.session.as_ref()?.is_encrypted()?;
         let is_secure = is_encrypted && is_secure_flow(&self.sip.as_ref()?.dialog()?.flow);
@@ -107,14 +106,15 @@ impl LegEntry {
         session.is_some_and(MediaSession::must_be_encrypted)
     }
 
-    /// Goes on with what the last owner of the leg has stored, as soon as there is a session.
+    /// Restores the SRTP state that the previous owner checkpointed. Call it once the session exists.
     pub(super) fn restore_srtp(&mut self, leg: LegId, (told, rollovers): (MediaKind, Vec<Rollover>), engine: &Engine) {
         if !rollovers.is_empty() {
-            // The engine is stopping, and the leg ends.
+            // This fails only if the engine is stopping, and then the leg ends.
             let _ = engine.restore_rollovers(leg_key(leg), rollovers.clone());
         }
         self.secured = LegSrtpState {
             told,
+            // An unanswered leg has not reported its media kind yet, so `Rtp` says nothing about it.
             was_open: self.is_negotiated() && told == MediaKind::Rtp,
             rollovers,
             ..LegSrtpState::default()
@@ -123,7 +123,7 @@ impl LegEntry {
 }
 
 impl LegTable {
-    /// Calls with a far end whose packets cannot be read, and its leg.
+    /// The legs with an SRTP key mismatch, and their calls.
     fn unreadable(&self) -> Vec<(CallId, LegId)> {
         let legs = self.legs.lock();
         let unreadable = legs.iter().filter(|(_, entry)| entry.secured.is_unreadable && !entry.ended);
@@ -131,12 +131,13 @@ impl LegTable {
     }
 }
 
-/// The sequence numbers of a far end have begun anew, as they do every 22 minutes. The next owner of the leg
-/// has to know that. If this commit is missing, it finds out by itself, but not after two.
+/// Checkpoints the rollover counter when a far end's sequence numbers wrap, as they do every 22 minutes. The next owner
+/// can recover from one missed commit, but not from two.
 pub(crate) fn on_rollover(shared: &Shared, leg: LegId, rollover: Rollover) {
     let renewed = shared.legs.with_entry(leg, |entry| {
         entry.secured.note(rollover);
         let renewed = entry.checkpoint_event(&shared.vault)?;
+        // The far end controls its sequence numbers, so it could otherwise flood the Raft log with rollovers.
         entry.check_change_rate_limit(Instant::now()).then_some(renewed)
     });
     if let Some(renewed) = renewed.flatten() {
@@ -144,8 +145,8 @@ pub(crate) fn on_rollover(shared: &Shared, leg: LegId, rollover: Rollover) {
     }
 }
 
-/// A leg and the browser at its far end have agreed on keys. The next owner goes on with them: to agree on others,
-/// the browser would first have to be told, and its connection for signalling has ended with the node.
+/// Checkpoints the DTLS-SRTP keys of a browser leg. The next owner reuses them: a new handshake would need signalling,
+/// and the browser's WebSocket is lost with the node.
 pub(crate) fn on_dtls_keys(shared: &Shared, leg: LegId, keys: SrtpKeys) {
     let renewed = shared.legs.with_entry(leg, |entry| {
         entry.session.as_mut()?.set_dtls_keys(keys);
@@ -163,13 +164,12 @@ pub(crate) fn on_leg_stats(shared: &Shared, leg: LegId, stats: &LegStats) {
     }
 }
 
-/// The cause for the record of a leg that the far end has refused. A phone without encryption refuses our offer
-/// where the site requires it, and one that insists on encryption refuses sound in the clear. Both mostly do not say
-/// why.
+/// The CDR cause for a rejected leg. A phone without SRTP rejects our offer if the site requires it, and one that
+/// requires SRTP rejects plain RTP. Neither usually gives a reason.
 pub(super) fn rejection_cause(shared: &Shared, leg: LegId, (status, q850): (u16, Option<u16>)) -> Cause {
     let mut cause = Cause::from_status(status);
     if status == Cause::UNENCRYPTED.status {
-        // A phone that got our offer in both forms has another reason.
+        // A phone that was offered both variants rejected them for another reason.
         let offered = |entry: &mut LegEntry| (entry.must_be_encrypted(), entry.insists.is_some());
         match shared.legs.with_entry(leg, offered) {
             Some((true, _)) => cause = Cause::UNENCRYPTED,
@@ -183,7 +183,7 @@ pub(super) fn rejection_cause(shared: &Shared, leg: LegId, (status, q850): (u16,
     cause
 }
 
-/// Tells operators of far ends whose packets cannot be read, for ever.
+/// Raises alarms for legs whose packets cannot be decrypted. Never returns.
 pub async fn watch_decrypt_failures(shared: Arc<Shared>) {
     let mut every = tokio::time::interval(LOOK);
     every.set_missed_tick_behavior(MissedTickBehavior::Delay);

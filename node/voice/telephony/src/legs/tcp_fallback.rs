@@ -1,6 +1,5 @@
-//! Calls to phones over plain TCP that have no connection: it was lost with its node, or they have closed it.
-//! Many of them also listen, at the address in their Contact. So this node connects to them before it sends
-//! the INVITE. If that fails, the caller knows soon.
+//! Calls to TCP phones whose connection was lost in a failover, or closed by the phone. Many of them also listen at
+//! their Contact address, so this node connects before it sends the INVITE, and fails the leg quickly if it cannot.
 
 use std::time::Duration;
 
@@ -12,12 +11,11 @@ use tracing::debug;
 
 use super::{LegEntry, NodeLegs, ended, report_event};
 
-/// A phone that listens has taken the connection by then. Firewalls do not refuse one, they say nothing.
+/// A listening phone accepts within this time. Firewalls drop the SYN instead of rejecting it.
 const CONNECTED_WITHIN: Duration = Duration::from_secs(1);
 
 impl NodeLegs {
-    /// Sends the INVITE, or reports that it is not possible. A phone without a connection is connected to
-    /// first.
+    /// Sends the INVITE, first connecting to the phone if necessary, or reports the leg as ended.
     pub(super) fn invite_now(&self, call: &CallRow, leg: LegId) {
         let Some(flow) = self.listener_flow(call, leg) else {
             return self.send_invite(call, leg);
@@ -34,20 +32,20 @@ impl NodeLegs {
                 return own.send_invite(&call, leg);
             }
             debug!(%leg, phone = %flow.remote, "phone has no open connection and does not accept one");
-            // It comes back by itself, and its agent has missed nothing.
+            // The phone will reconnect, so this must not count as a missed call for its agent.
             report_event(&own.shared, leg, ended(Cause::FAILURE));
         });
     }
 
-    /// The place where the phone of a leg may listen, if it registered over TCP and has no connection.
+    /// The flow to a phone's listening address, if it registered over TCP and has no connection.
     pub(super) fn listener_flow(&self, call: &CallRow, leg: LegId) -> Option<Flow> {
         let flow = self.tcp_flow(call, leg)?;
         let stands = self.shared.endpoint()?.is_flow_alive(&flow);
         (!stands).then_some(flow)
     }
 
-    /// The way to the phone of a leg, if it registered over TCP and is called so. There may be a connection
-    /// already, such as one that this node has made for an earlier call.
+    /// The flow to a phone that registered over TCP and is called over TCP. It may already be connected, for example
+    /// from an earlier call.
     pub(super) fn tcp_flow(&self, call: &CallRow, leg: LegId) -> Option<Flow> {
         let target = call.leg(leg)?.target.as_ref()?;
         if target.flow.as_ref()?.transport != Transport::Tcp {
@@ -57,7 +55,7 @@ impl NodeLegs {
         (flow.protocol == Protocol::Tcp).then_some(flow)
     }
 
-    /// Connects to a phone that may listen there; false if it does not.
+    /// Connects to a phone. Returns false on failure or timeout.
     pub(super) async fn try_connect(&self, flow: &Flow) -> bool {
         let Some(endpoint) = self.shared.endpoint() else {
             return false;

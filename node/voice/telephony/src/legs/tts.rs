@@ -1,4 +1,4 @@
-//! Plays a text with values to a leg, once all of it is there.
+//! Plays TTS prompts with variables.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use super::{LegEntry, NodeLegs};
 use crate::audio::playback::{self, leg_key};
 
 impl NodeLegs {
-    /// Plays a text as soon as all of it is there.
+    /// Plays a text once it is fully rendered.
     pub(super) fn play_tts(&self, play: (LegId, PlayToken), text: SpokenText) {
         let own = self.clone();
         task::spawn(async move { own.speak_whole(play, &text).await });
@@ -30,7 +30,7 @@ impl NodeLegs {
         self.play_clip((leg, token), clip);
     }
 
-    /// Plays a sound that is ready now, unless the leg hears something else by now.
+    /// Plays a rendered clip, unless the playback has been superseded.
     pub(super) fn play_clip(&self, (leg, token): (LegId, PlayToken), clip: Clip) {
         let (shared, clip) = (&self.shared, Arc::new(clip));
         let length = Duration::from_millis(clip.duration_ms());
@@ -41,7 +41,7 @@ impl NodeLegs {
         if shared.legs.with_entry(leg, begins) == Some(true) {
             return self.arm_play_timeout(leg, token, length);
         }
-        // Nothing if the leg hears something else by now.
+        // A no-op if the playback has been superseded.
         if let Some((call, audio)) = shared.legs.finish_play(leg, token) {
             playback::report_played(shared, call, leg, audio);
         }

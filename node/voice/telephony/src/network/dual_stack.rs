@@ -1,14 +1,14 @@
-//! IPv4 and IPv6: each far end is spoken to from a service address of its own family.
+//! Dual stack: each far end is contacted from a service address of its own IP family.
 //!
-//! A call belongs to one service address. If the site has addresses of both families, that is an IPv4
-//! address, and its holder has the IPv6 address as well that accompanies it. So both parties of a call
-//! can be of different families, for signalling and for sound.
+//! A call is anchored to one service address. On a dual-stack site that is an IPv4 address, whose holder also holds the
+//! companion IPv6 address. The two parties of a call can therefore use different families, for both signalling and
+//! media.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use crate::Shared;
 
-/// The families of the hosts that we reach.
+/// The IP families that we can reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IpFamilies {
     pub four: bool,
@@ -25,7 +25,7 @@ impl IpFamilies {
 }
 
 impl Shared {
-    /// The families of hosts that are reached in calls that belong to this address.
+    /// The IP families reachable from calls anchored at this address.
     pub fn families_at(&self, address: IpAddr) -> IpFamilies {
         let state = self.state.read();
         let has = |host: IpAddr| state.local_address_for(address, host).is_some();

@@ -1,11 +1,10 @@
-//! NAT.
+//! NAT: one public address in front of all service addresses (the site's `[public]`).
 //!
-//! One public address in front of all service addresses (`[public]` of the site). Far ends outside
-//! are told that address, and each service address has SIP and RTP ports of its own there, so that
-//! a router can forward each port to one of them without looking into messages.
+//! That address is advertised to external peers. Each service address has its own SIP and RTP ports on it, so the
+//! router needs only static port forwards, and no ALG.
 //!
-//! The ports follow from the order of the service addresses in the site. So a call keeps what its
-//! far end was told when its address moves to another node.
+//! The ports are derived from the order of the site's service addresses, so a call's advertised ports stay valid when
+//! its address moves to another node.
 
 use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
@@ -18,7 +17,7 @@ use strowger_state::State;
 
 use crate::{Shared, SipPorts};
 
-/// By how much the port outside for TLS is higher than that for UDP and TCP.
+/// Offset of the public TLS port from the public UDP and TCP port.
 const TLS_ABOVE: u16 = 100;
 
 pub fn public_address(state: &State, ports: SipPorts) -> Option<PublicAddress> {
@@ -41,8 +40,8 @@ fn of_site(site: &Site, ports: SipPorts) -> Option<PublicAddress> {
     })
 }
 
-/// Tells signalling and the RTP engine what the site says. To be called before addresses are bound,
-/// and when the site has changed.
+/// Applies the site's NAT settings to the SIP endpoint and the RTP engine. Call it before binding addresses, and
+/// whenever the site changes.
 pub fn apply_config(shared: &Shared) {
     let Some(endpoint) = shared.endpoint() else {
         return;
@@ -56,7 +55,7 @@ pub fn apply_config(shared: &Shared) {
         (public_address(&state, shared.ports), addresses)
     };
     let ports = shared.engine.port_partition(0, addresses.len());
-    // With fewer pairs than addresses, all addresses have all ports.
+    // With fewer port pairs than addresses, the range is not partitioned.
     let ports = ports.or_else(|| shared.engine.port_partition(0, 1));
     let pairs = ports.map_or(0, |ports| ports.len() / 2);
     shared.strangers.set_port_pairs(pairs);
@@ -66,20 +65,20 @@ pub fn apply_config(shared: &Shared) {
 }
 
 impl Shared {
-    /// A service address as the far end at `host` knows it.
+    /// The address advertised to `host` for a service address.
     pub fn advertised_address(&self, host: IpAddr, address: IpAddr) -> IpAddr {
         let ours = SocketAddr::new(address, 0);
         let endpoint = self.endpoint();
         endpoint.map_or(address, |endpoint| endpoint.advertised_address(host, ours).ip())
     }
 
-    /// The same for the far end to which these paths lead, in a call at `address`.
+    /// The address advertised over these flows, for a call anchored at `address`.
     pub fn advertised_address_over(&self, flows: &[Flow], address: IpAddr) -> IpAddr {
         let first = flows.first();
         first.map_or(address, |flow| self.advertised_address(flow.remote.ip(), self.address_facing(address, flow)))
     }
 
-    /// True for a port at which one of our addresses, as anybody knows it, takes calls.
+    /// Whether this is one of our SIP ports, local or public.
     pub fn is_sip_port(&self, port: u16) -> bool {
         let public = self.endpoint().and_then(Endpoint::public_address);
         let forwarded = public.iter().flat_map(|public| public.ports.values());
@@ -87,8 +86,8 @@ impl Shared {
         self.ports.contains(port) || forwarded.chain(others).any(|one| *one == port)
     }
 
-    /// The service address at which a description of ours says that the audio is, or the fax in its place.
-    /// Behind the public address the port tells.
+    /// The service address of the audio or T.38 stream in a local SDP. If the SDP has the public address, the port
+    /// identifies it.
     pub fn audio_address(&self, ours: &Sdp) -> Option<IpAddr> {
         let stream = ours.stream()?;
         let named = stream.address?;
@@ -100,15 +99,15 @@ impl Shared {
         own.find(|address| self.engine.has_port(*address, stream.port))
     }
 
-    /// The forwards that the router in front of a site needs, in words.
+    /// Describes the port forwards that the site's router needs.
     pub fn describe_port_forwards(&self, site: &Site) -> Vec<String> {
         let ports_of = |place, count| self.engine.port_partition(place, count);
         forwards(site, self.ports, ports_of)
     }
 }
 
-/// The forwards, two lines for each service address, and two more where the site wants encryption. `audio`
-/// gives the RTP ports by place and number of the addresses.
+/// The port forwards: two lines per service address, and two more if the site uses encryption. `rtp_ports` maps an
+/// address's index and the address count to its RTP range.
 fn forwards(site: &Site, ports: SipPorts, audio: impl Fn(usize, usize) -> Option<RangeInclusive<u16>>) -> Vec<String> {
     let mut lines = Vec::new();
     let count = site.public_ports().count();

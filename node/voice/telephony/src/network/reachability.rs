@@ -1,4 +1,5 @@
-//! Warnings of `doctor` and `site check` about trunks that no service address reaches, by this host's routing table.
+//! Warns in `doctor` and `site check` about trunks that no service address can reach according to this host's routing
+//! table.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
@@ -77,7 +78,7 @@ impl Topology<'_> {
         }
         let no_route = || format!("there is no route to {peer}; add one on the host");
         if declared.is_some() && subnet_of(&self.subnets, peer).is_none() {
-            // Policy routing may depend on the source, which only its holder can try.
+            // Policy routing may depend on the source address, which only its holder can test.
             let mut errors = candidates.iter().filter_map(|one| route_source(Some(*one), peer).err());
             let is_unroutable = errors.any(|why| why.kind() != ErrorKind::AddrNotAvailable);
             return is_unroutable

@@ -1,4 +1,5 @@
-//! The transports of SIP on this node: the ports of the node file, and what rows call the protocols.
+//! This node's SIP transports: the ports from the node file, and conversion between stored transports and SIP
+//! protocols.
 
 use std::net::IpAddr;
 
@@ -19,7 +20,7 @@ pub struct SipPorts {
     pub ws: u16,
     #[default(5_443)]
     pub wss: u16,
-    /// True if WebSocket in the clear is served at every address, not only on loopback.
+    /// Whether unencrypted WebSocket is served on every address, not only on loopback.
     pub ws_open: bool,
 }
 
@@ -51,7 +52,7 @@ impl SipPorts {
     }
 }
 
-/// The protocol, as signalling knows it.
+/// Converts a stored transport to the SIP stack's protocol.
 pub fn protocol_of(transport: Transport) -> Protocol {
     match transport {
         Transport::Udp => Protocol::Udp,
@@ -62,7 +63,7 @@ pub fn protocol_of(transport: Transport) -> Protocol {
     }
 }
 
-/// The protocol, as rows know it.
+/// Converts the SIP stack's protocol to a stored transport.
 pub fn transport_of(protocol: Protocol) -> Transport {
     match protocol {
         Protocol::Udp => Transport::Udp,

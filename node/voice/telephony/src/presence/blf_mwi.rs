@@ -1,14 +1,11 @@
-//! BLF and MWI.
+//! BLF and MWI notifier (NOTIFY, RFC 6665).
 //!
-//! Tells phones what the phones of a colleague do, and how many messages there are for them (NOTIFY,
-//! RFC 6665).
+//! Level-triggered: a NOTIFY is sent whenever the replicated state differs from what the subscriber was last sent. The
+//! node that holds a subscription's service address is its notifier. After acquiring an address it notifies every
+//! subscriber once, because it does not know what the previous holder sent.
 //!
-//! Level-triggered: a phone is told whenever the rows say something else than what it was told last.
-//! The node that holds the service address of a subscription does this. When it has just got the
-//! address, it tells every phone once, because it does not know what they were told before.
-//!
-//! A report is not committed. Its number follows from the index of the log. It is higher than those of
-//! any node before, because an address is bound only after the entry that gave it to this node.
+//! Notifications are not committed. Their CSeq is derived from the log index. It exceeds that of any previous notifier,
+//! because an address is bound only after the log entry that assigned it to this node.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -40,67 +37,65 @@ use crate::Shared;
 use crate::legs::{self, NodeLegs};
 use crate::registrar::bindings;
 
-/// Without a wake-up, look this often. A phone whose connection was lost is told then.
+/// Reconciliation interval without a wake-up. It also paces retries to phones that lost their connection.
 const LOOK: Duration = Duration::from_secs(2);
-/// The same while phones are still to be told, or an address is still being bound.
+/// The interval while notifications are pending, or an address is still being bound.
 const LOOK_SOON: Duration = Duration::from_millis(20);
-/// Phones told at once. The rest follow after [`LOOK_SOON`].
+/// Notifications per batch. The rest follow after [`BACKLOG_POLL_INTERVAL`].
 const TOLD_AT_ONCE: usize = 256;
-/// Pause between two reports of one subscription (RFC 4235 §3.10). Changes meanwhile are told
-/// together.
+/// Minimum interval between NOTIFYs of a subscription (RFC 4235 §3.10). Changes in between are coalesced.
 const PAUSE: Duration = Duration::from_secs(1);
-/// How long the report that a subscription is lost may take. If it fails, the phone is asked again.
+/// Timeout for committing the loss of a subscription. On failure, the NOTIFY is retried.
 const PROPOSE: Duration = Duration::from_secs(2);
 
-/// The state of an extension, as far as a phone that watches it shows it.
+/// The state of an extension as shown to a subscriber.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct LampState {
     activity: ExtensionActivity,
-    /// There is no phone to take a call.
+    /// No phone of the extension is reachable.
     is_away: bool,
     /// DND is on; only presence shows it.
     is_dnd: bool,
-    /// Its messages, for a phone that wants to know only these.
+    /// Set only for MWI subscriptions.
     messages: VoicemailCounts,
 }
 
 /// A subscription that this node serves.
 struct Told {
-    /// Its row, when the phone was told last.
+    /// The row at the time of the last NOTIFY.
     row: SubscriptionRow,
-    /// The content of the last report; `None` if the phone did not take it.
+    /// The content of the last NOTIFY; `None` if the phone did not accept it.
     sight: Option<LampState>,
-    /// Number of the last report.
+    /// The CSeq of the last NOTIFY.
     number: u32,
-    /// A report is under way, or was sent a moment ago.
+    /// A NOTIFY is in flight, or was sent within the minimum interval.
     rests: bool,
-    /// The phone does not know the subscription any more, or does not answer.
+    /// The phone has dropped the subscription, or does not respond.
     is_lost: bool,
 }
 
-/// A report to a phone.
 struct Report {
     row: SubscriptionRow,
     /// The service address from which it is sent.
     address: IpAddr,
-    /// `None` if the dialog has no number left.
+    /// `None` if the dialog's CSeq space is exhausted.
     number: Option<u32>,
     state: SubscriptionState,
     sight: LampState,
-    /// The phone may still wait for the answer to its SUBSCRIBE.
+    /// The phone may not have received the response to its SUBSCRIBE yet.
     is_first: bool,
 }
 
 /// The subscriptions to one extension.
 type Watchers = BTreeMap<SubscriptionKey, Told>;
 
-/// The subscriptions that this node serves, by the extension that is watched.
+/// The subscriptions that this node serves, by watched extension.
 struct Notifier {
     shared: Arc<Shared>,
     told: Mutex<BTreeMap<TenantKey<Extension>, Watchers>>,
 }
 
-/// Tells the phones that are this node's to tell, for ever.
+/// Sends the notifications that this node is responsible for. Never returns.
 pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     let told = Mutex::default();
     let lamps = Arc::new(Notifier { shared, told });
@@ -130,7 +125,7 @@ pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     }
 }
 
-/// Tells a phone once that only wanted to know what goes on now (RFC 6665 §4.4.3).
+/// Sends the single NOTIFY of a state fetch (RFC 6665 §4.4.3).
 pub async fn notify_once(shared: Arc<Shared>, wish: Subscribe) {
     let Some(endpoint) = shared.endpoint() else {
         return;
@@ -144,7 +139,7 @@ pub async fn notify_once(shared: Arc<Shared>, wish: Subscribe) {
 }
 
 impl Notifier {
-    /// Looks at every extension that is watched. True when more phones are to be told soon.
+    /// Reconciles every watched extension. Returns true if notifications remain pending.
     fn look_at_all(self: &Arc<Self>) -> bool {
         if !self.shared.cluster.lease_valid() {
             return true;
@@ -160,8 +155,8 @@ impl Notifier {
         more
     }
 
-    /// Tells the phones that watch an extension, or `only` one of them, what has changed, as long as
-    /// there is room. True when more are to be told soon.
+    /// Notifies an extension's subscribers, or `only` one, of any change, within `budget`. Returns true if
+    /// notifications remain pending.
     fn look(
         self: &Arc<Self>,
         watched: &TenantKey<Extension>,
@@ -214,7 +209,7 @@ impl Notifier {
         more
     }
 
-    /// Sends a report. Some time after the phone has taken it, looks whether there is more to tell.
+    /// Sends a NOTIFY, and reconciles the subscription again after the minimum interval.
     async fn tell(self: Arc<Self>, watched: TenantKey<Extension>, report: Report) {
         let Some(endpoint) = self.shared.endpoint() else {
             return;
@@ -224,9 +219,8 @@ impl Notifier {
         if !matches!(report.state, SubscriptionState::Active(_)) {
             return;
         }
-        // Without its lease this node sends nothing, and without the address it hears no answer, so
-        // that the silence proves nothing. The first report can be quicker than the answer to the
-        // SUBSCRIBE: a phone that refuses it is asked once more.
+        // A node sends nothing without its lease, and receives nothing without the address, so a timeout then proves
+        // nothing. The first NOTIFY can overtake the response to the SUBSCRIBE, so it is retried if rejected.
         let is_lost = outcome == Outcome::Lost
             && !report.is_first
             && self.shared.cluster.lease_valid()
@@ -244,17 +238,19 @@ impl Notifier {
             && let Some(known) = known.get_mut(&key)
         {
             (known.rests, known.is_lost) = (false, is_lost);
+            // Forgetting the content makes the next reconciliation resend it.
             known.sight.take_if(|_| outcome != Outcome::Taken);
         }
         self.look(&watched, Some(&key), &mut 1);
     }
 
-    /// Ends a subscription whose phone does not know it any more.
+    /// Terminates a subscription that the phone has dropped.
     async fn give_up(&self, row: &SubscriptionRow) {
         let command = Command::SubscriptionLost {
             tenant: row.tenant.clone(),
             by: row.by.clone(),
             tag: row.tag.clone(),
+            // Identifies the refresh that was notified, so that a later one is not terminated by this command.
             renewed: row.renewed,
         };
         if let Err(why) = self.shared.commands.propose(&command, PROPOSE).await {
@@ -264,7 +260,7 @@ impl Notifier {
 }
 
 impl Told {
-    /// The state once a report has been sent.
+    /// The state after sending a notification.
     fn with(report: &Report) -> Self {
         Self {
             row: report.row.clone(),
@@ -276,7 +272,7 @@ impl Told {
     }
 }
 
-/// An extension that is watched, as the rows have it.
+/// A watched extension in the current replicated state.
 struct Look<'l> {
     state: &'l State,
     watched: &'l TenantKey<Extension>,
@@ -288,13 +284,13 @@ impl<'l> Look<'l> {
     fn at(state: &'l State, watched: &'l TenantKey<Extension>, node: NodeId) -> Self {
         let mut activity = state.activity_of(watched);
         if state.is_feature_lit(watched) {
-            // Phones light a key for a confirmed dialog, and dial its number when it is pressed.
+            // Phones light a BLF key for a confirmed dialog, and dial its number when it is pressed.
             activity.talks = Some(ExtensionCall { leg: LegId::default(), was_begun_there: false });
         }
         Self { activity, state, watched, node }
     }
 
-    /// The state that the phone of this subscription shows.
+    /// The state to send for this subscription.
     fn sight(&self, row: &SubscriptionRow) -> LampState {
         let package = EventPackage::from_event(&row.event);
         if package == Some(EventPackage::Messages) {
@@ -305,7 +301,7 @@ impl<'l> Look<'l> {
                 messages: self.state.mwi_counts(self.watched),
             };
         }
-        // Lamps do not show whether there is a phone.
+        // Only the presence package reports reachability and DND.
         let shows_phones = package == Some(EventPackage::Presence);
         let is_free = self.activity.state() == ExtensionState::Free;
         let is_extension =
@@ -318,8 +314,8 @@ impl<'l> Look<'l> {
         }
     }
 
-    /// The report that is due to a phone, if it shows something else or has renewed its subscription.
-    /// Forgets a subscription that another node serves.
+    /// The NOTIFY that is due, if the state has changed or the subscription was refreshed. Drops a subscription that
+    /// another node serves.
     fn due(&self, row: &SubscriptionRow, told: &mut Watchers) -> Option<Report> {
         let key = row.key();
         let notifier = self.state.notifier(row);
@@ -329,13 +325,13 @@ impl<'l> Look<'l> {
         };
         let sight = self.sight(row);
         let number = row.cseq_at(self.state.meta.index);
-        // A phone that ended its subscription may begin one with the same ids.
+        // A phone may end its subscription and create a new one with the same IDs.
         let known = told.get(&key);
         let known = known.filter(|known| known.row.begun == row.begun);
         let is_first = known.is_none_or(|known| known.row.renewed != row.renewed);
         if let Some(known) = known {
             let is_same = known.sight.as_ref() == Some(&sight);
-            // The next entry of the log brings the next number.
+            // Wait for the next log entry, which provides a new CSeq.
             let is_used = number.is_some_and(|number| number <= known.number);
             if known.rests || is_used || is_same && known.row.renewed == row.renewed {
                 return None;
@@ -352,8 +348,7 @@ impl<'l> Look<'l> {
         })
     }
 
-    /// The report that a subscription is over; `None` if the phone does not know it, or if another
-    /// node has its address.
+    /// The terminating NOTIFY; `None` if the phone has dropped the subscription, or another node holds its address.
     fn last(&self, told: Told) -> Option<Report> {
         let (node, address) = self.state.notifier(&told.row)?;
         let site = self.state.site(&self.watched.0);
@@ -370,14 +365,13 @@ impl<'l> Look<'l> {
     }
 }
 
-/// How a phone has taken a report.
+/// The result of a NOTIFY.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Outcome {
-    /// It has it.
     Taken,
-    /// It could not take it now, or is not connected now.
+    /// A transient failure, or the phone is not connected.
     Busy,
-    /// It does not know the subscription, or does not answer.
+    /// The phone has dropped the subscription, or does not respond.
     Lost,
 }
 
@@ -385,7 +379,7 @@ impl Outcome {
     fn of(answer: &Result<Response, RequestError>) -> Self {
         match answer {
             Ok(response) if response.is_success() => Self::Taken,
-            // These concern the request alone (RFC 5057 §5.1).
+            // These affect only the transaction (RFC 5057 §5.1).
             Ok(response) if matches!(response.status, 491 | 500 | 503) => Self::Busy,
             Err(RequestError::TooManyTransactions) => Self::Busy,
             Ok(_) | Err(_) => Self::Lost,
@@ -407,8 +401,8 @@ async fn send(shared: &Arc<Shared>, endpoint: &Endpoint, report: &Report) -> Out
     Outcome::of(&endpoint.request(request, dialog.flow).await)
 }
 
-/// Sets the path on which a phone is told. If the phone is registered, that is the path of its
-/// registration, which follows it through a NAT and over new connections.
+/// Selects the flow for a NOTIFY. A registered phone is reached over its registration's flow, which tracks NAT
+/// rebinding and reconnects.
 fn take_way(shared: &Arc<Shared>, dialog: &mut Dialog, report: &Report) {
     let registered = {
         let state = shared.state.read();
@@ -419,7 +413,7 @@ fn take_way(shared: &Arc<Shared>, dialog: &mut Dialog, report: &Report) {
         let own = bindings.filter(|binding| {
             let contact = Uri::parse(&binding.contact);
             let is_same = |contact: Uri| {
-                // Over a connection many phones name the port of their connection, which changes.
+                // Over TCP or TLS many phones put their ephemeral source port in the Contact.
                 let is_same_host = contact.user == target.user && contact.host == target.host;
                 contact.equivalent(target) || (is_tcp && is_same_host)
             };
@@ -462,14 +456,15 @@ fn document(dialog: &Dialog, report: &Report) -> (EventPackage, String) {
         EventPackage::Dialog => {
             let rings =
                 activity.rings.map(|leg| WatchedDialog { id: leg.to_string(), is_initiator: false, is_ringing: true });
-            // A phone that dials is shown as one that talks: many phones would let their lamps blink
-            // otherwise, and offer to pick up a call that rings elsewhere.
+            // An outgoing call that is still ringing is reported as confirmed. Otherwise many phones would flash the
+            // BLF key and offer to pick it up.
             let talks = activity.talks.map(|call| WatchedDialog {
                 id: call.leg.to_string(),
                 is_initiator: call.was_begun_there,
                 is_ringing: false,
             });
             let dialogs: Vec<_> = rings.into_iter().chain(talks).collect();
+            // The document version must keep increasing across a failover, so it is derived from the CSeq.
             let version = report.number.unwrap_or_default().saturating_sub(1);
             dialog_info(&entity, version, &dialogs)
         }

@@ -1,6 +1,5 @@
-//! SUBSCRIBE: a phone wants to be told what the phones of a colleague do, or how many messages it has
-//! (RFC 6665). It proves who it is by digest each time. The subscription is committed before it is
-//! answered; then the node that holds the service address tells the phone (`lamps`).
+//! SUBSCRIBE for BLF and MWI (RFC 6665). Every request is digest-authenticated, and the subscription is committed
+//! before the response. The holder of the service address then sends the NOTIFYs (`blf_mwi`).
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -24,18 +23,18 @@ use crate::registrar::busy_response;
 use crate::security::auth;
 use crate::security::extension_limits::RateLimitedRequest;
 
-/// How long a SUBSCRIBE may wait for its commit. If it fails, the phone sends it again.
+/// Commit timeout for a SUBSCRIBE. The phone retries on failure.
 const DEADLINE: Duration = Duration::from_millis(900);
 
-/// The lifetimes we grant.
+/// The expiry range that we grant.
 const BOUNDS: ExpiryBounds = ExpiryBounds {
     min_s: limits::SUBSCRIPTION_S_MIN,
     max_s: limits::SUBSCRIPTION_S_MAX,
     default_s: limits::SUBSCRIPTION_S_MAX,
 };
 
-/// Those for phones that set themselves up. A phone that was removed is told who calls until its
-/// subscriptions end, so that must be soon.
+/// The expiry range for self-provisioned phones. It is short, because a removed phone keeps receiving notifications
+/// until its subscriptions expire.
 const PHONE_BOUNDS: ExpiryBounds = ExpiryBounds { max_s: PHONE_EXPIRES_S, default_s: PHONE_EXPIRES_S, ..BOUNDS };
 
 pub async fn serve(shared: Arc<Shared>, request: IncomingRequest) {
@@ -57,7 +56,7 @@ async fn answer(shared: &Arc<Shared>, incoming: &IncomingRequest) -> Response {
     let Some((tenant, site)) = auth::tenant_of(shared, request) else {
         return incoming.response(404);
     };
-    // An extension that does not exist is challenged as well: guessing numbers reveals nothing.
+    // Unknown extensions are challenged too, to prevent enumeration.
     let sender = match auth::authenticate(shared, &site, None, incoming) {
         Ok(sender) => sender,
         Err(refused) => return refused,
@@ -84,7 +83,7 @@ async fn answer(shared: &Arc<Shared>, incoming: &IncomingRequest) -> Response {
     let reply = if !is_known {
         return incoming.response(404);
     } else if expires_s == 0 && !is_renewal {
-        // The phone only wants to know what goes on now.
+        // A one-off state fetch.
         task::spawn(blf_mwi::notify_once(Arc::clone(shared), wish));
         Ok(Reply::Done)
     } else {
@@ -95,7 +94,7 @@ async fn answer(shared: &Arc<Shared>, incoming: &IncomingRequest) -> Response {
             let mut response = response_to(request, 200, "", Some(&tag))
                 .with_header(HeaderName::Expires, expires_s.to_string())
                 .with_header(HeaderName::Contact, incoming.contact());
-            // Proxies on the way see the further requests too.
+            // Keep record-routing proxies on the path of in-dialog requests.
             for proxy in request.headers.get_all(&HeaderName::RecordRoute) {
                 response.headers.push(HeaderName::RecordRoute, proxy);
             }
@@ -110,7 +109,7 @@ async fn answer(shared: &Arc<Shared>, incoming: &IncomingRequest) -> Response {
     }
 }
 
-/// The wish of a phone; `None` if it goes on with a subscription that it does not have.
+/// Builds the subscribe command; `None` if the request refreshes an unknown subscription.
 fn wish(
     shared: &Shared,
     (tenant, by): (TenantId, Extension),
@@ -129,11 +128,12 @@ fn wish(
         }
         None => {
             let named = request.uri.user_text().unwrap_or_default();
-            // Some phones name the code that plays their messages. Nobody sees those of others.
+            // Some phones put the voicemail access code in the URI. MWI always covers the subscriber's own mailbox.
             let is_own = EventPackage::from_event(event) == Some(EventPackage::Messages);
             let watched = if is_own { by.to_string() } else { named };
             let from_tag = headers.from_tag().unwrap_or_default();
             let parts = [headers.call_id(), from_tag, &watched, event];
+            // Derived from the request, so that a SUBSCRIBE retransmitted to another node finds the same subscription.
             let tag = shared.endpoint()?.token_key().subscription_tag(&parts);
             (tag, Extension::from(watched), None)
         }
@@ -141,7 +141,7 @@ fn wish(
     let mut dialog = Dialog::from_invite(request, NO_LEG, tag.clone(), flow);
     let is_renewal = kept.is_some();
     if let Some(kept) = kept {
-        // The route stays what it was at the beginning (RFC 3261 §12.2).
+        // The route set is fixed when the dialog is created (RFC 3261 §12.2).
         dialog.route_set = kept.route_set;
         if headers.contact_uri().is_none() {
             dialog.remote_target = kept.remote_target;
@@ -161,14 +161,14 @@ fn wish(
     })
 }
 
-/// No leg belongs to the dialog of a subscription.
+/// Subscription dialogs have no leg.
 const NO_LEG: LegToken = LegToken { index: 0, n: 0, epoch: 0 };
 
 pub(crate) fn dialog_of(row: &SubscriptionRow) -> Option<Dialog> {
     encoding::decode(&row.dialog).ok()
 }
 
-/// True for a request of the phone in this dialog. Our tag is known to fit.
+/// Whether a request belongs to this dialog. The To tag has already been matched.
 fn is_within(dialog: &Dialog, request: &Request) -> bool {
     let from_tag = request.headers.from_tag().unwrap_or_default();
     dialog.call_id == request.headers.call_id() && dialog.remote_tag == from_tag

@@ -1,6 +1,5 @@
-//! Finds the registrations of a phone that is in a call: new connections to it when its connection was
-//! lost, and whether it has restarted. And those of a phone that is to be called and has just lost its
-//! connection.
+//! Looks up the bindings of a leg's phone, to follow it to a new connection and to detect a restart. Also covers phones
+//! that lost their connection just before being called.
 
 use std::sync::Arc;
 
@@ -16,18 +15,17 @@ use strowger_state::State;
 
 use crate::{Shared, legs};
 
-/// For this long after a node has died or come back, the phones that were connected to it are expected back, ms.
+/// How long after a node failure or restart its phones are expected to reconnect.
 const EXPECTED_BACK_MS: u64 = 10_000;
 
-/// The connection over which a phone is to be called.
+/// The state of the connection over which a phone is to be called.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PhoneConnection {
-    /// Nothing is known against the one that the leg names.
+    /// The connection in the leg's target is presumed usable.
     Known,
-    /// It died with its node a moment ago, or its service address has moved, and the phone has made no other
-    /// yet.
+    /// It was just lost in a node failure or address move, and the phone has not reconnected.
     Lost,
-    /// The same, and the phone has come back: it is here now.
+    /// It was lost, and the phone has reconnected at this target.
     Renewed(LegTarget),
 }
 
@@ -47,8 +45,8 @@ pub fn connection_status(state: &State, call: &CallRow, leg: LegId) -> PhoneConn
     }
 }
 
-/// The same for the phone of an extension at this place. `others` are the contacts at which the call rings
-/// as well.
+/// [`connection_status`] for an extension's phone at `target`. `others` are the other contacts that the call is
+/// ringing.
 fn connection_of(state: &State, phone: &(TenantId, Extension), target: &LegTarget, others: &[&str]) -> PhoneConnection {
     let flow = target.flow.as_ref();
     let Some(flow) = flow.filter(|flow| flow.transport != Transport::Udp) else {
@@ -56,12 +54,12 @@ fn connection_of(state: &State, phone: &(TenantId, Extension), target: &LegTarge
     };
     let old = binding_at(state, phone, target);
     if let Some(same) = old.filter(|old| may_stand(state, old)) {
-        // Some phones connect again from the same port: then the leg may still name the old connection.
+        // Some phones reconnect from the same port, so the leg may still refer to the old connection.
         return if same.flow == *flow { PhoneConnection::Known } else { PhoneConnection::Renewed(same.target()) };
     }
-    // Nobody notes when an address moves from one living node to another. So its phones are expected back until
-    // their registrations end, but not those that an earlier death had cut off. A phone that is not registered
-    // at this place any more has probably registered anew since the leg was made.
+    // An address move between two live nodes has no timestamp. Its phones are therefore expected to reconnect until
+    // their registrations expire, except those cut off by an earlier node failure. A phone that is no longer registered
+    // at this target has probably re-registered since the leg was created.
     let died_at = died_at(state, flow);
     let is_expected = || old.is_none_or(|old| old.seen_at > died_at);
     let is_lost_lately = state.meta.now.since(died_at) < EXPECTED_BACK_MS;
@@ -71,7 +69,7 @@ fn connection_of(state: &State, phone: &(TenantId, Extension), target: &LegTarge
     PhoneConnection::Known
 }
 
-/// The connection that a phone has made since it lost the one at this place.
+/// Finds the phone's new connection after it lost the one at `target`.
 fn renewed(state: &State, phone: &(TenantId, Extension), target: &LegTarget, others: &[&str]) -> PhoneConnection {
     let Some(flow) = &target.flow else {
         return PhoneConnection::Known;
@@ -81,7 +79,7 @@ fn renewed(state: &State, phone: &(TenantId, Extension), target: &LegTarget, oth
         now.transport != Transport::Udp && now.remote.ip() == flow.remote.ip() && may_stand(state, binding)
     };
     let back: Vec<&Binding> = of_extension(state, phone).iter().filter(is_back).collect();
-    // Some phones name their new port as Contact, and so count as another phone.
+    // Some phones put their new port in the Contact, and so appear as a different phone.
     let same = back.iter().find(|binding| binding.contact == target.uri);
     let free = |binding: &&&Binding| !others.contains(&binding.contact.as_str());
     match same.or_else(|| back.iter().find(free)) {
@@ -90,10 +88,10 @@ fn renewed(state: &State, phone: &(TenantId, Extension), target: &LegTarget, oth
     }
 }
 
-/// True while a caller is to hear ringing until the phone of a leg is back: it is the only one that is called,
-/// and has lost its connection. Some phones connect anew only when they have to register, and nobody can reach
-/// them behind a NAT before that. Where others can take the call, these are asked soon instead, and where the
-/// extension says what becomes of calls that do not reach it, that happens soon.
+/// Whether the caller should hear ringback until a leg's phone reconnects: it has lost its connection and is the only
+/// one being called. Some phones reconnect only when their registration is due, and are unreachable behind NAT until
+/// then. There is no such wait if another phone can take the call, or the extension has a fallback for when it is
+/// unreachable.
 pub fn awaits_reconnect(state: &State, call: &CallRow, leg: LegId) -> bool {
     let is_other = |row: &LegRow| row.id != leg && row.is_live() && row.role != LegRole::Caller;
     let is_alone = call.is_ringing() && call.ring_group().is_none() && !call.legs.iter().any(is_other);
@@ -105,12 +103,12 @@ pub fn awaits_reconnect(state: &State, call: &CallRow, leg: LegId) -> bool {
     })
 }
 
-/// True for the leg to a phone that is called as an extension, not as that of an agent.
+/// Whether the leg calls an extension directly, rather than an agent.
 pub fn is_extension_leg(leg: &LegRow) -> bool {
     matches!(leg.role, LegRole::Extension(_))
 }
 
-/// True if a phone is still registered at this place, but over a connection that is surely lost.
+/// Whether a phone is still registered at `target`, but over a connection that is known to be lost.
 fn is_cut_off(state: &State, phone: &(TenantId, Extension), target: &LegTarget) -> bool {
     let old = binding_at(state, phone, target);
     old.is_some_and(|old| {
@@ -118,8 +116,8 @@ fn is_cut_off(state: &State, phone: &(TenantId, Extension), target: &LegTarget) 
     })
 }
 
-/// Where the phone of a leg is called. If it registered over TCP and that connection is surely lost, the place
-/// names no connection: the phone may listen at its Contact, and the old way leads nowhere.
+/// The target at which to call a leg's phone. A TCP connection that is known to be lost is removed from it, since the
+/// phone may be listening at its Contact.
 pub fn current_target(state: &State, call: &CallRow, leg: LegId, target: &LegTarget) -> LegTarget {
     match leg_extension(state, call, leg) {
         Some(phone) => place_of(state, &phone, target),
@@ -127,7 +125,7 @@ pub fn current_target(state: &State, call: &CallRow, leg: LegId, target: &LegTar
     }
 }
 
-/// The same for the phone of an extension.
+/// [`current_target`] for an extension's phone.
 fn place_of(state: &State, phone: &(TenantId, Extension), target: &LegTarget) -> LegTarget {
     let mut place = target.clone();
     let is_lost = binding_at(state, phone, target).is_some_and(|old| !may_stand(state, old));
@@ -171,26 +169,26 @@ pub(crate) fn of_dialog<'a>(candidates: impl Iterator<Item = &'a Binding>, dialo
         .max_by_key(|binding| (has_contact(binding), binding.seen_at))
 }
 
-/// The registration at this place.
+/// The binding that matches `target`.
 fn binding_at<'a>(state: &'a State, phone: &(TenantId, Extension), target: &LegTarget) -> Option<&'a Binding> {
     let mut bindings = of_extension(state, phone).iter();
     bindings.find(|binding| binding.matches_target(target))
 }
 
-/// False if the connection of this registration is surely lost. It ends when its service address moves, and when
-/// its node dies, also if that one is back and has the address again.
+/// False if a binding's connection is known to be lost. That happens when its service address moves or its node fails,
+/// even if the node has since regained the address.
 fn may_stand(state: &State, binding: &Binding) -> bool {
     !has_moved(state, &binding.flow) && binding.seen_at > died_at(state, &binding.flow)
 }
 
-/// True if another node than that of the connection has the service address now, or none.
+/// Whether the flow's service address is no longer held by the node that accepted the connection.
 fn has_moved(state: &State, flow: &FlowRef) -> bool {
     let row = state.addresses.get(&flow.local.ip());
     row.is_some_and(|row| row.holder != Some(flow.node))
 }
 
-/// When connections like this one ended last because a node died. A node that starts again at once may never
-/// have been declared dead, so its start counts too.
+/// When a node failure last closed connections like this one. A node that restarts quickly may never be declared dead,
+/// so its start time counts too.
 fn died_at(state: &State, flow: &FlowRef) -> TimeMs {
     let address = state.addresses.get(&flow.local.ip());
     let node = state.nodes.get(&flow.node);
@@ -198,16 +196,15 @@ fn died_at(state: &State, flow: &FlowRef) -> TimeMs {
     lost_at.max(node.map(|row| row.since)).unwrap_or_default()
 }
 
-/// A function that finds the connections to the phone of a leg whenever it is called. `None`
-/// for a far end that does not register.
+/// A resolver for the current connections to a leg's phone. `None` for a far end that does not register.
 pub fn flow_resolver(shared: &Shared, leg: LegId) -> Option<FlowResolver> {
     let phone = phone_of(&shared.state.read(), leg)?;
     let state = shared.state.clone();
     Some(Arc::new(move || registered(&state.read(), &phone)))
 }
 
-/// The Call-IDs under which the phone of a leg is registered, and others of its extension. A phone
-/// keeps its Call-ID until it restarts (RFC 3261 §10.2).
+/// The registration Call-IDs of all phones of a leg's extension. A phone keeps its Call-ID until it restarts (RFC 3261
+/// §10.2).
 pub fn call_ids(state: &State, call: CallId, leg: LegId) -> Vec<&str> {
     let bindings = state.calls.get(&call).into_iter().flat_map(|call| of_leg(state, call, leg));
     bindings.map(|binding| binding.call_id.as_str()).collect()
@@ -231,7 +228,7 @@ pub(crate) fn leg_extension(state: &State, call: &CallRow, leg: LegId) -> Option
     Some((call.tenant.clone(), extension?))
 }
 
-/// The connections an extension is registered over, the newest first.
+/// The connections over which an extension is registered, newest first.
 fn registered(state: &State, phone: &(TenantId, Extension)) -> Vec<Flow> {
     let mut flows: Vec<Flow> = of_extension(state, phone)
         .iter()
@@ -254,7 +251,7 @@ mod tests {
 
     use super::*;
 
-    /// Node 1 had this address and died at 100,000 ms. Node 2 has it since.
+    /// Node 1 held the address and failed at 100,000 ms. Node 2 has held it since.
     const LOST_AT: TimeMs = TimeMs(100_000);
 
     fn binding(contact: &str, transport: Transport, port: u16, seen_at: TimeMs) -> Binding {
@@ -281,7 +278,7 @@ mod tests {
         }
     }
 
-    /// The state with these contacts of 1001.
+    /// A state with these bindings for extension 1001.
     fn state(now: TimeMs, bindings: Vec<Binding>) -> State {
         let mut state = State::default();
         state.meta.now = now;
@@ -334,7 +331,7 @@ mod tests {
 
     #[test]
     fn phone_is_expected_back_after_its_address_moved() {
-        // Node 1 is back and has its address again.
+        // Node 1 has rejoined and holds its address again.
         let at_node_1 = |port: u16| {
             let mut new = binding("sip:a@h", Transport::Tls, port, LOST_AT.plus(29_000));
             new.flow.node = NodeId(1);
@@ -359,7 +356,7 @@ mod tests {
         }
     }
 
-    /// Node 1 is back since 104,000 ms, and has its address again.
+    /// A state in which node 1 restarted at 104,000 ms and holds its address again.
     fn returned(now: TimeMs, known: &Binding) -> State {
         let mut state = state(now, vec![known.clone()]);
         state.nodes.insert(NodeRow {
@@ -389,7 +386,7 @@ mod tests {
         let (soon, late) = (LOST_AT.plus(12_000), LOST_AT.plus(30_000));
         for (seen_at, now, expected, stands) in [
             (before, soon, PhoneConnection::Lost, false),
-            // Nobody waits for this phone any more.
+            // The reconnect window has passed.
             (before, late, PhoneConnection::Known, false),
             (after, soon, PhoneConnection::Known, true),
         ] {
@@ -402,7 +399,7 @@ mod tests {
                 assert_eq!(found, expected, "{what}");
                 let place = place_of(&state, &phone, &target);
                 let connection = place.flow.and_then(|flow| flow.connection);
-                // Nobody can connect to a phone over TLS, so only the old way is left.
+                // TLS phones do not accept connections, so the old one is the only option.
                 let is_named = stands || transport == Transport::Tls;
                 assert_eq!(connection.is_some(), is_named, "{what}");
             }
@@ -426,7 +423,7 @@ mod tests {
             let (state, target) = (returned(now, &binding), binding.target());
             assert_eq!(is_cut_off(&state, &phone, &target), expected, "{what}");
         }
-        // It has registered with another Contact, long after its node was back.
+        // The phone registers with another Contact, long after its node rejoined.
         let old = binding("sip:a@h", Transport::Tls, 40_001, before);
         let new = binding("sip:b@h", Transport::Tls, 40_002, LOST_AT.plus(29_000));
         let state = state(late, vec![old.clone(), new.clone()]);

@@ -1,9 +1,9 @@
-//! An alarm when the registration of a phone is ended from another host, and the phone is still there: callers reach it no
-//! more, and it does not know. Anybody with the password of an extension can do that.
+//! Raises an alarm when another host removes the registration of a phone that is still online. The phone then stops
+//! receiving calls without noticing, and anyone with the extension's password can cause this.
 //!
-//! Most registrations that are ended from elsewhere are no trouble: a phone has moved to another network, or its router
-//! has another address now. So the phone is asked where it was, and the alarm needs its answer. Some phones answer no
-//! such question. They are told of when they refresh the registration that was ended: only they know its Call-ID.
+//! Most such removals are harmless: the phone has moved to another network, or its router has a new address. So the old
+//! address is probed with OPTIONS, and the alarm requires a response. Phones that ignore OPTIONS are reported when they
+//! refresh the removed registration, since only they know its Call-ID.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -22,27 +22,25 @@ use super::bindings;
 use crate::Shared;
 use crate::signalling::options;
 
-/// Extensions that are remembered. Further ones are not told of.
+/// Maximum extensions tracked; further ones are not reported.
 const EXTENSIONS_MAX: usize = 256;
-/// A phone refreshes its registration within this time, ms.
+/// A phone refreshes its registration within this time.
 const REFRESHED_MS: u64 = 7_200_000;
-/// The alarm ends this long after the last such end of a registration, ms.
+/// The alarm clears this long after the last displacement.
 const STANDS_MS: u64 = 3_600_000;
 
-/// A registration that was ended from another host.
+/// A registration that another host removed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Ended {
-    /// The host of the phone.
     phone: IpAddr,
     call_id: String,
-    /// The host that has ended it.
     by: IpAddr,
     at: TimeMs,
-    /// The phone is still there, and the alarm stands.
+    /// The phone is confirmed online, and the alarm is raised.
     is_told: bool,
 }
 
-/// The last registration of each extension that was ended from another host, at this node.
+/// Each extension's most recent displacement on this node.
 #[derive(Default)]
 pub struct DisplacedRegistrations(Mutex<BTreeMap<TenantKey<Extension>, Ended>>);
 
@@ -56,14 +54,14 @@ fn host(phone: &Binding) -> IpAddr {
     phone.flow.remote.ip().to_canonical()
 }
 
-/// The phone whose registration `by` has ended, or has taken over: a live one before, and not there any more.
+/// The live binding of another phone that this REGISTER removed or took over.
 fn pushed_out<'b>(
     before: &'b [Binding],
     after: &[Binding],
     by: RegisterSender<'_>,
     now: TimeMs,
 ) -> Option<&'b Binding> {
-    // A phone that has started anew meanwhile has another Call-ID.
+    // A phone that restarted in the meantime has a new Call-ID.
     let stays = |phone: &Binding| {
         let mut left = after.iter().filter(|one| one.contact == phone.contact);
         left.any(|one| one.call_id == phone.call_id || host(one) == host(phone))
@@ -75,7 +73,7 @@ fn pushed_out<'b>(
     others.find(|phone| !stays(phone))
 }
 
-/// True if the same phone has registered anew: it has moved.
+/// Whether the same phone, identified by `+sip.instance`, has re-registered from elsewhere.
 fn has_moved(phone: &Binding, after: &[Binding], by: RegisterSender<'_>) -> bool {
     let instance = |one: &Binding| one.instance.as_ref().map(|(name, _)| name.clone());
     let own = instance(phone).filter(|name| !name.is_empty());
@@ -100,7 +98,7 @@ impl DisplacedRegistrations {
         all.insert(extension.clone(), ended);
     }
 
-    /// The phone with this Call-ID is still there.
+    /// Raises the alarm, since the displaced phone with this Call-ID has responded.
     fn is_there(&self, conditions: &NodeAlarms, extension: &TenantKey<Extension>, call_id: &str) {
         let mut all = self.0.lock();
         let ended = all.get_mut(extension);
@@ -109,7 +107,7 @@ impl DisplacedRegistrations {
         }
     }
 
-    /// Finds phones that have refreshed a registration which was ended, and ends alarms that are old.
+    /// Raises alarms for displaced phones that have refreshed their registration, and clears expired alarms.
     pub(crate) fn update_alarms(&self, conditions: &NodeAlarms, state: &State, now: TimeMs) {
         self.0.lock().retain(|extension, ended| {
             let mut phones = bindings::of_extension(state, extension).iter();
@@ -139,8 +137,8 @@ fn tell(conditions: &NodeAlarms, extension: &Extension, ended: &mut Ended) {
     conditions.warning(code::PHONE_PUSHED_OUT, extension.as_str(), what, next);
 }
 
-/// Compares the phones of an extension `before` and `after` a REGISTER that was committed `at` this time. If it has ended
-/// the registration of another phone, that one is asked whether it is still there.
+/// Compares an extension's bindings `before` and `after` a REGISTER committed at `at`, and probes any phone that it
+/// displaced.
 pub(crate) fn detect_displacement(
     shared: &Arc<Shared>,
     extension: &TenantKey<Extension>,
@@ -152,6 +150,8 @@ pub(crate) fn detect_displacement(
         return;
     };
     shared.pushed_out.note(extension, phone, by.host, at);
+    // The phone has merely moved, so its old address is not probed. The record stays, because another phone may share
+    // its `+sip.instance`.
     if has_moved(phone, after, by) {
         return;
     }
@@ -159,7 +159,7 @@ pub(crate) fn detect_displacement(
     task::spawn(async move {
         let targets = [(phone.flow.local.ip(), phone.target())];
         let status = options::probe_all(&shared, &targets, None).await;
-        // Another device may have the address by now, and does not know the extension.
+        // Require a 2xx: another device may have the address by now, and would not know the extension.
         if (200..300).contains(&status) {
             let conditions = &shared.conditions;
             shared.pushed_out.is_there(conditions, &extension, &phone.call_id);
@@ -183,7 +183,7 @@ mod tests {
         IpAddr::from([192, 0, 2, last])
     }
 
-    /// A phone at this host that has registered with this Call-ID.
+    /// The binding of a phone at this host, with this Call-ID.
     fn phone(last: u8, call_id: &str) -> Binding {
         Binding {
             contact: format!("sip:1018@192.0.2.{last}"),
@@ -222,11 +222,11 @@ mod tests {
             (&both[..], vec![colleague.clone()], 58, "thief", true),
             (&both[..1], vec![], 58, "thief", true),
             (&both[..1], vec![hijacked], 58, "thief", true),
-            // It signs off, at its own address and after it has moved.
+            // The phone unregisters, from its own address or after moving.
             (&both[..], vec![colleague.clone()], 30, "new", false),
             (&both[..], vec![colleague.clone()], 58, "owner", false),
             (&both[..], both.to_vec(), 58, "more", false),
-            // The owner's phone has started anew at the same moment.
+            // The owner's phone restarted at the same moment.
             (&both[..], vec![phone(30, "anew"), colleague.clone()], 58, "more", false),
             (&[ended][..], vec![], 58, "late", false),
         ] {

@@ -1,8 +1,8 @@
-//! Phones that want to register, are asked for their password and never give it. Most of them refuse a
-//! challenge that offers an algorithm they do not know, and say nothing. So the log does.
+//! Logs phones that never answer the digest challenge to their REGISTER. Most of them silently ignore a challenge that
+//! offers an algorithm they do not support.
 //!
-//! A phone that registers begins without a password, too. It counts only if no answer follows several
-//! times in a row.
+//! Every registration starts without credentials, so a phone is logged only after several consecutive ignored
+//! challenges.
 
 use std::hash::{BuildHasher, RandomState};
 use std::net::IpAddr;
@@ -16,7 +16,6 @@ use tracing::warn;
 use crate::limits;
 use crate::security::failed_logins::increment_bucket;
 
-/// Challenges without an answer.
 #[derive(Default)]
 pub struct IgnoredChallenges {
     hasher: RandomState,
@@ -28,14 +27,13 @@ struct Counts {
     /// By source and extension.
     #[default(Buckets::new(limits::GUESSERS_MAX, limits::UNANSWERED_FORGOTTEN_AFTER))]
     phones: Buckets<u64>,
-    /// Lines in the log, by source.
+    /// Log rate limit by source.
     #[default(Buckets::new(limits::LOGIN_SOURCES_MAX, limits::LOGIN_LINE_EVERY))]
     lines: Buckets<IpAddr>,
 }
 
 impl IgnoredChallenges {
-    /// A phone of this extension is asked for its password. True if it has ignored that so often that the
-    /// log tells it now.
+    /// Counts a challenge. Returns true if the phone has now reached the threshold and was logged.
     pub fn on_challenged(&self, source: IpAddr, extension: &str, now: Instant) -> bool {
         let (phone, from) = (self.key(source, extension), source_of(source));
         let (most, burst) = (limits::UNANSWERED_TOLD, limits::LOGIN_LINES_BURST);
@@ -58,7 +56,7 @@ impl IgnoredChallenges {
         is_told
     }
 
-    /// The phone has answered, whatever its password.
+    /// Resets the count when a phone answers, even with a wrong password.
     pub fn on_answered(&self, source: IpAddr, extension: &str) {
         let phone = self.key(source, extension);
         self.counts.lock().phones.reset(&phone);

@@ -1,8 +1,8 @@
-//! An alarm when many phones lose their registration together, as when a firewall or a switch comes between them and
-//! the exchange. Phones that sign off are not counted, nor those in browsers, which go when somebody closes the page.
-//! Another alarm is for phones whose service address was taken out of the site.
+//! Raises an alarm when many registrations expire together, as after a firewall change or switch failure. Phones that
+//! unregister are not counted, nor are browser phones, which vanish when their tab is closed. A second alarm covers
+//! phones registered at a service address that was removed from the site.
 //!
-//! All nodes see the same registrations, so only the one that leads tells. What it remembers ends with its process.
+//! All nodes see the same registrations, so only the leader raises the alarms. The history is kept in memory only.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -18,24 +18,24 @@ use strowger_state::State;
 
 use crate::SipPorts;
 
-/// Fewer extensions may have lost their phones by chance.
+/// Fewer expiries could be a coincidence.
 const GONE_MIN: usize = 3;
-/// Phones that went within this time have gone together, ms. Most register for an hour at most.
+/// Expiries within this window count together. Most phones register for an hour at most.
 const WITHIN_MS: u64 = 3_600_000;
-/// A phone that registers again within this time after its registration has ended was never away, ms.
+/// A phone that re-registers this soon after expiry is not counted.
 const LATE_MS: u64 = 15_000;
 /// The key of both alarms.
 const KEY: &str = "phones";
 
-/// The extensions that have a phone, or had one lately.
+/// Tracks the extensions that are or were recently registered.
 #[derive(Default)]
 pub struct MassExpiryMonitor(Mutex<Noted>);
 
 #[derive(Default)]
 struct Noted {
-    /// When the last registration of each ends, or has ended.
+    /// The latest registration expiry of each extension.
     until: BTreeMap<TenantKey<Extension>, TimeMs>,
-    /// More than half of them have lost their phones. They are remembered until enough are back.
+    /// More than half of the extensions have expired. They stay tracked until enough re-register.
     stands: bool,
 }
 
@@ -44,8 +44,8 @@ fn is_in_browser(phone: &Binding) -> bool {
 }
 
 impl MassExpiryMonitor {
-    /// Compares the registrations with earlier ones, and raises or ends the alarm. The time of the state would stand
-    /// still once the last registration has ended and nobody can call.
+    /// Compares the registrations with the history, and raises or clears the alarms. `now` is passed in because log
+    /// time stops advancing once all registrations have expired and no calls are made.
     pub(crate) fn update_alarms(
         &self,
         conditions: &NodeAlarms,
@@ -55,7 +55,7 @@ impl MassExpiryMonitor {
     ) {
         let mut noted = self.0.lock();
         let kept_ms = if noted.stands { u64::MAX } else { WITHIN_MS };
-        // A phone that signs off leaves before its registration has ended.
+        // Keep only expired entries, which drops phones that unregistered before their expiry.
         noted.until.retain(|(tenant, extension), until| {
             let site = state.site(tenant);
             let exists = site.is_some_and(|site| site.extensions.contains_key(extension));
@@ -104,8 +104,8 @@ impl MassExpiryMonitor {
     }
 }
 
-/// Raises or ends the alarm about service addresses that are gone. `stranded` has such an address for each extension
-/// that has no phone at another one; `all` extensions have a phone.
+/// Raises or clears the alarm for removed service addresses. `stranded` has one such address per extension that is
+/// registered nowhere else; `total` counts all registered extensions.
 fn tell_stranded(conditions: &NodeAlarms, mut stranded: Vec<IpAddr>, all: usize) {
     let count = stranded.len();
     if count == 0 {
@@ -139,8 +139,7 @@ mod tests {
     const SITE: &str = "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
         domain = \"t.example\"\n[[extension]]\nrange = \"1001-1009\"\n";
 
-    /// The state at a time at which these extensions have a phone, registered for a minute. Those from 1007 on have it
-    /// in a browser.
+    /// A state in which these extensions have just registered for a minute. Those from 1007 up are browser phones.
     fn state(now: u64, extensions: &[&str]) -> State {
         let mut state = State::default();
         let read = strowger_site::read("site.toml", SITE, &BTreeMap::new());
@@ -197,7 +196,7 @@ mod tests {
         state
     }
 
-    /// The alarms after looks at these times, with the extensions that have a phone then.
+    /// The alarms after a series of checks, each given as a time and the extensions registered then.
     fn told(looks: &[(u64, &[&str])]) -> Vec<String> {
         let (phones, conditions) = (MassExpiryMonitor::default(), NodeAlarms::default());
         for (now, extensions) in looks {

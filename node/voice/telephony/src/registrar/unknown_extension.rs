@@ -1,9 +1,9 @@
-//! Phones that log in as an extension that the site does not have, mostly because somebody has mistyped the number
-//! at the phone. The phone says little about that, so that an alarm does.
+//! Raises an alarm for phones that authenticate as an unknown extension, usually because of a typo that the phone
+//! itself does not make obvious.
 //!
-//! Only phones nearby are told of: in private networks, in networks of the machines and of the site, and at
-//! addresses where other phones are registered. Strangers on the internet try such names all day; the log and the
-//! metrics count them. What is kept is bounded, and so is the text of the alarm.
+//! Only phones on known networks are reported: private networks, the nodes' and the site's networks, and addresses
+//! where other phones are registered. Internet scanners try such names constantly, and appear only in the log and the
+//! metrics. Both the tracked state and the alarm text are bounded.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -20,21 +20,21 @@ use strowger_state::State;
 
 use crate::security::auth::has_own_login;
 
-/// Phones that are remembered. Further ones are only refused.
+/// Maximum phones tracked; further ones are only rejected.
 const PHONES_MAX: usize = 64;
-/// Names of one address that are remembered. A phone has a few lines, and a program that tries more is no phone.
+/// Maximum names tracked per address. A phone has a few lines; a source that tries more is a scanner.
 const PER_SOURCE: usize = 4;
-/// Phones that the alarm names.
+/// Maximum phones listed in the alarm.
 const NAMED: usize = 3;
-/// Letters of a name in the alarm.
+/// Maximum length of a name in the alarm.
 const NAME_LETTERS: usize = 24;
-/// A phone is forgotten that has not tried again for this long, ms. Some wait for half an hour.
+/// A phone is dropped after this long without a retry. Some retry only every half hour.
 const FORGOTTEN_AFTER_MS: u64 = 3_600_000;
 
-/// A phone, by its address and the name that the site lacks.
+/// A phone's address and the unknown name that it used.
 type Phone = (IpAddr, String);
 
-/// When a phone tried last, from which port, and what its other logins say.
+/// A phone's most recent attempt with an unknown name.
 #[derive(Clone, Copy, Debug)]
 struct Tried {
     port: u16,
@@ -42,19 +42,19 @@ struct Tried {
     others: Others,
 }
 
-/// Logins from the same phone with names that the site has.
+/// Successful logins from the same phone under valid names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Others {
     Absent,
-    /// One has succeeded since: somebody has probably corrected the name.
+    /// One succeeded after the attempt, so the name was probably corrected.
     Followed,
-    /// One has succeeded, and the phone has tried the unknown name again: it has several lines. Without this
-    /// the alarm would end whenever a line that works registers anew, and come back with the next attempt.
+    /// One succeeded, but the unknown name was tried again, so the phone has several lines. Without this state the
+    /// alarm would flap each time a working line re-registers.
     Beside,
 }
 
 impl Tried {
-    /// The same after one more attempt.
+    /// The state after another attempt.
     fn again(self, port: u16) -> Self {
         let others = match self.others {
             Others::Absent => Others::Absent,
@@ -64,14 +64,14 @@ impl Tried {
     }
 }
 
-/// The phones of this node that log in with unknown names.
+/// The phones that log in to this node with unknown names.
 #[derive(Default)]
 pub struct UnknownExtensions {
     phones: Mutex<BTreeMap<Phone, Tried>>,
     nearby: Mutex<Nearby>,
 }
 
-/// The places where phones of the site are.
+/// The networks and hosts where the site's phones are expected.
 #[derive(Debug, Default)]
 struct Nearby {
     networks: Vec<IpNet>,
@@ -99,8 +99,8 @@ impl Nearby {
     }
 }
 
-/// The name in a login that the site does not have: that of the extension that wants to register, or else of
-/// the account. Phones that set themselves up, and agents' pages, have other names.
+/// The unknown name in a login: the extension being registered, or else the account. Self-provisioned phones and agent
+/// softphones have their own logins, and are exempt.
 pub(crate) fn name<'l>(site: &Site, expected: Option<&'l Extension>, account: &'l Extension) -> Option<&'l Extension> {
     if has_own_login(site, account) {
         return None;
@@ -111,7 +111,7 @@ pub(crate) fn name<'l>(site: &Site, expected: Option<&'l Extension>, account: &'
 }
 
 impl UnknownExtensions {
-    /// A phone was refused whose login has this name that the site lacks, if it has one.
+    /// Records a rejected login, if it used an unknown name.
     pub(crate) fn on_rejected(&self, conditions: &NodeAlarms, remote: SocketAddr, name: Option<&Extension>) {
         let source = remote.ip().to_canonical();
         let Some(name) = name.filter(|_| self.nearby.lock().has(source)) else {
@@ -132,7 +132,7 @@ impl UnknownExtensions {
         tell(conditions, &phones);
     }
 
-    /// The same for a phone that tries again, and whose password is not checked for a while.
+    /// Records a retry whose password was not checked because of throttling.
     pub(crate) fn on_throttled(&self, conditions: &NodeAlarms, remote: SocketAddr, name: Option<&Extension>) {
         let mut phones = self.phones.lock();
         let Some(name) = name.filter(|_| !phones.is_empty()) else {
@@ -145,7 +145,7 @@ impl UnknownExtensions {
         }
     }
 
-    /// A phone has logged in: somebody has corrected it, unless it goes on to try the unknown name.
+    /// Records a successful login. The name counts as corrected unless the phone tries it again.
     pub(crate) fn on_authenticated(&self, conditions: &NodeAlarms, remote: SocketAddr) {
         let (source, port) = (remote.ip().to_canonical(), remote.port());
         let mut phones = self.phones.lock();
@@ -161,7 +161,7 @@ impl UnknownExtensions {
         }
     }
 
-    /// Learns where phones are, and forgets those whose extension the site has by now, or that are gone.
+    /// Refreshes the known networks, and drops entries that have expired or whose extension now exists.
     pub(crate) fn update_alarms(&self, conditions: &NodeAlarms, state: &State) {
         *self.nearby.lock() = Nearby::of(state);
         let now = wall();
@@ -178,7 +178,7 @@ impl UnknownExtensions {
     }
 }
 
-/// Raises the alarm about those of these phones that are not corrected, or ends it.
+/// Raises the alarm for the uncorrected phones, or clears it if there are none.
 fn tell(conditions: &NodeAlarms, phones: &BTreeMap<Phone, Tried>) {
     let wrong = phones.iter().filter(|(_, tried)| tried.others != Others::Followed);
     let each = wrong.clone().take(NAMED).map(|((source, name), _)| {
@@ -234,7 +234,7 @@ mod tests {
         let (phone, wrong) = (at("192.168.1.23:5060"), Extension::from("1O01"));
         unknown.on_rejected(&conditions, phone, Some(&wrong));
         unknown.on_authenticated(&conditions, phone);
-        // Its password is not always checked.
+        // Some retries are throttled.
         unknown.on_throttled(&conditions, phone, Some(&wrong));
         for _ in 0..3 {
             unknown.on_authenticated(&conditions, phone);
@@ -252,7 +252,7 @@ mod tests {
             unknown.on_rejected(&conditions, stranger, Some(&name));
         }
         assert_eq!(told(&conditions), None);
-        // A program in the house that searches for accounts.
+        // An internal host that scans for accounts.
         for n in 0..1_000 {
             let name = Extension::from(n.to_string());
             unknown.on_rejected(&conditions, at("10.0.0.9:5060"), Some(&name));

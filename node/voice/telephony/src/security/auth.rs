@@ -1,12 +1,10 @@
-//! Determines who sent a request: a trunk, known by its source address or by the address that we
-//! registered there; a fixed device, known by its source address; an extension that authenticated
-//! by digest (RFC 8760); or a stranger. An extension authenticates by its own name, or by that of a
-//! phone that sets itself up, or by that of an agent's page.
+//! Identifies the sender of a request: a trunk, by its source address or the contact that we registered there; a static
+//! device, by its source address; an extension, by digest authentication (RFC 8760); or a guest. An extension
+//! authenticates under its own name, or with the login of a self-provisioned phone or an agent's softphone.
 //!
-//! Whether a caller is challenged depends on the dialled number and on the domain in From,
-//! never on whether an account exists. The account is taken from the answer to the challenge,
-//! so that a phone may write `anonymous` into From. For an account that does not exist the
-//! same hashes are worked out as for a wrong password, and it gets the same response.
+//! Whether a caller is challenged depends on the dialled number and the From domain, never on whether an account
+//! exists. The account comes from the digest response, so a phone may put `anonymous` in From. An unknown account costs
+//! the same hash computations as a wrong password, and gets the same response.
 
 use std::cell::LazyCell;
 use std::net::{IpAddr, SocketAddr};
@@ -34,19 +32,19 @@ use crate::registrar::unknown_extension;
 use crate::signalling::caller_id::ClaimedIdentity;
 use crate::trunk::{carrier, tls};
 
-/// Phones show this if they have to use encrypted signalling and do not.
+/// The reason phrase for a phone that must use TLS and does not.
 pub const NOT_SECURE: &str = "Encryption required: use TLS";
 
 pub enum SenderIdentity {
-    /// The request goes on with this caller.
+    /// The request proceeds with this caller.
     Known(Caller),
     Challenge {
-        /// The sender answered correctly, but the nonce was too old.
+        /// The digest response was correct, but the nonce had expired.
         stale: bool,
     },
-    /// The answer to the challenge was wrong: send another challenge.
+    /// The digest response was wrong; challenge again.
     Wrong,
-    /// The answer was computed for another Request-URI: 400 (RFC 7616 §3.4.6).
+    /// The digest was computed for another Request-URI; respond with 400 (RFC 7616 §3.4.6).
     Misdirected,
 }
 
@@ -62,7 +60,7 @@ pub fn tenant_of(shared: &Shared, request: &Request) -> Option<(TenantId, Arc<Si
     Some((row.site.tenant.clone(), Arc::clone(&row.site)))
 }
 
-/// Determines who sent an INVITE to `to`, or that it has to be challenged for a password.
+/// Identifies the sender of an INVITE to `to`, or decides that it must be challenged.
 pub fn identify_sender(shared: &Shared, site: &Arc<Site>, request: &Request, flow: &Flow, to: &str) -> SenderIdentity {
     let source = flow.remote.ip().to_canonical();
     let remote = SocketAddr::new(source, flow.remote.port());
@@ -95,7 +93,7 @@ pub fn identify_sender(shared: &Shared, site: &Arc<Site>, request: &Request, flo
         return SenderIdentity::Challenge { stale: false };
     }
     let number = if site.extensions.contains_key(&Extension::from(&*claim.number)) {
-        // A caller from outside must not appear as a colleague's extension.
+        // An external caller must not be able to spoof an internal extension.
         let host = request.headers.from().map(|from| from.uri.host);
         format!("{}@{}", claim.number, host.unwrap_or_default())
     } else {
@@ -111,7 +109,7 @@ pub fn identify_sender(shared: &Shared, site: &Arc<Site>, request: &Request, flo
     })
 }
 
-/// The caller at an extension. The number is that of the extension, whatever From says.
+/// The caller for an extension. Its number is the extension, regardless of From.
 fn line(extension: Extension, claim: ClaimedIdentity) -> Caller {
     Caller {
         number: extension.to_string(),
@@ -123,9 +121,8 @@ fn line(extension: Extension, claim: ClaimedIdentity) -> Caller {
     }
 }
 
-/// The fixed device at this address that calls: the one named in From. If the caller is hidden,
-/// the one named in P-Preferred-Identity or Contact, else the only device with this source
-/// port.
+/// The calling static device at this address: the one named in From or, for an anonymous call, in P-Preferred-Identity
+/// or Contact, or else the only device with this source port.
 fn device_of<'d>(
     devices: &'d [(Extension, u16)],
     claim: &ClaimedIdentity,
@@ -150,9 +147,8 @@ fn device_of<'d>(
     })
 }
 
-/// True when From has a domain of this exchange: the tenant's, one of its addresses, or the
-/// host in the Request-URI. An address with another port belongs to another program on the same
-/// machine.
+/// Whether the From domain is ours: the tenant's domain, one of our addresses, or the Request-URI host. One of our
+/// addresses with a different port belongs to another process on the same host.
 fn claims_our_domain(shared: &Shared, request: &Request) -> bool {
     let Some(from) = request.headers.from() else {
         return false;
@@ -171,12 +167,10 @@ pub fn is_local_host(shared: &Shared, host: &str) -> bool {
         || shared.state.read().tenant_of(host).is_some()
 }
 
-/// Checks that the answer in a request was made with the password of an account of `expected`, or of any
-/// extension. Returns the extension that the account is for.
+/// Verifies a digest response against an account of `expected`, or of any extension, and returns that extension.
 ///
 /// # Errors
-/// The response to send instead. It is the same for an account that does not exist as for a
-/// wrong password.
+/// The outcome to respond with. An unknown account is indistinguishable from a wrong password.
 fn verify(
     shared: &Shared,
     site: &Arc<Site>,
@@ -199,9 +193,10 @@ fn verify(
     let is_held_back = || {
         let state = shared.state.read();
         let is_held_back = state.is_account_banned(shared.node, source, attempt.account)
-            // Nobody guesses a password that the exchange has drawn.
+            // Generated passwords cannot be guessed.
             || !has_own_login(site, &account)
                 && state.is_login_blocked(source, (&site.tenant, &lines));
+        // A registered phone is exempt, so that an attacker behind the same NAT cannot lock it out.
         is_held_back && !attempt.is_at_home && !shared.trusts(source)
     };
     let missing = || unknown_extension::name(site, expected, &account);
@@ -224,8 +219,8 @@ fn verify(
             Ok(line)
         }
         (DigestVerdict::Stale, _) => Err(SenderIdentity::Challenge { stale: true }),
-        // The phone still has a line that was taken from it, or the page an old password. It is right,
-        // so that nobody is guessing.
+        // The phone still has a line that was unassigned, or the softphone an old login. The password is valid, so this
+        // is not a guess.
         (DigestVerdict::Good, None) if has_own_login(site, &account) => Err(SenderIdentity::Wrong),
         (verdict, _) => {
             let guesses =
@@ -238,8 +233,8 @@ fn verify(
     }
 }
 
-/// Notes a wrong password. It does not count against anybody if it is an earlier one: after a change, all phones of an
-/// office may still have theirs.
+/// Records a failed login. A previous password does not count towards a ban, because after a change every phone in an
+/// office may still use its old one.
 fn note_wrong(shared: &Shared, attempt: SipLoginAttempt<'_>, guesses: bool, now: Instant) {
     if !guesses {
         return shared.logins.record_throttled(attempt, now);
@@ -250,7 +245,7 @@ fn note_wrong(shared: &Shared, attempt: SipLoginAttempt<'_>, guesses: bool, now:
     }
 }
 
-/// Notes that a sender is asked for a password and has given none.
+/// Records a challenge to a request without credentials, for scan detection.
 fn asks(shared: &Shared, source: IpAddr) {
     if !shared.trusts(source) {
         shared.suspects.on_challenged(source, Instant::now());
@@ -258,22 +253,21 @@ fn asks(shared: &Shared, source: IpAddr) {
 }
 
 pub struct AuthenticatedSender {
-    /// The extension that the account is for.
+    /// The extension that the account belongs to.
     pub extension: Extension,
-    /// The account is that of a phone that sets itself up.
+    /// The account belongs to a self-provisioned phone.
     pub is_of_phone: bool,
     /// The session or token behind a softphone's account.
     pub token: Option<TokenId>,
 }
 
-/// True if a request may have the answer to a challenge. Any other is refused by [`authenticate`] at once.
+/// Whether a request has an authorisation header. [`authenticate`] rejects any other request immediately.
 pub fn has_credentials(request: &Request) -> bool {
     let names = [HeaderName::Authorization, HeaderName::ProxyAuthorization];
     names.iter().any(|name| request.headers.get(name).is_some())
 }
 
-/// Checks who sends a request other than INVITE: somebody with the password of an account of `expected`, or of any
-/// extension.
+/// Authenticates a non-INVITE request against an account of `expected`, or of any extension.
 pub fn authenticate(
     shared: &Shared,
     site: &Arc<Site>,
@@ -293,7 +287,7 @@ pub fn authenticate(
         SenderIdentity::Challenge { stale } => ask(stale),
         SenderIdentity::Known(_) | SenderIdentity::Wrong => ask(false),
     })?;
-    // Only somebody who knows the password learns what the site says about an extension.
+    // Checked after authentication, so that an extension's transport policy does not leak.
     if !site.allows_transport(&extension, transport_of(flow.protocol)) {
         return Err(tls_required_response(incoming));
     }
@@ -305,29 +299,29 @@ pub fn authenticate(
     })
 }
 
-/// The answer to a phone that has to use TLS and does not. Phones show its reason phrase.
+/// The response to a phone that must use TLS and does not. Phones display its reason phrase.
 pub fn tls_required_response(incoming: &IncomingRequest) -> Response {
     let mut response = incoming.response(Cause::NOT_SECURE.status);
     response.reason = NOT_SECURE.to_owned();
     response
 }
 
-/// The phone that logs in by this name, if it is one that sets itself up.
+/// The self-provisioned phone with this login, if any.
 fn phone_of(site: &Site, account: &Extension) -> Option<Mac> {
     phone_login::parse_login(account.as_str()).filter(|_| !site.extensions.contains_key(account))
 }
 
-/// The agent's page that logs in by this name, if it is one.
+/// The agent softphone with this login, if any.
 fn page_of(site: &Site, account: &Extension) -> Option<SoftphoneLogin> {
     SoftphoneLogin::parse(account.as_str()).filter(|_| !site.extensions.contains_key(account))
 }
 
-/// True for a login that is not that of an extension.
+/// Whether the account is a phone or softphone login rather than an extension.
 pub(crate) fn has_own_login(site: &Site, account: &Extension) -> bool {
     phone_of(site, account).is_some() || page_of(site, account).is_some()
 }
 
-/// The extensions that an account is for: itself, or the lines of the phone or page with this login.
+/// The extensions that an account may use: itself, or the lines of the phone or softphone with this login.
 fn lines_of(shared: &Shared, site: &Site, account: &Extension) -> Vec<Extension> {
     if let Some(page) = page_of(site, account) {
         let line = page.extension(&shared.state.read(), site);
@@ -344,8 +338,8 @@ fn lines_of(shared: &Shared, site: &Site, account: &Extension) -> Vec<Extension>
     lines.cloned().collect()
 }
 
-/// The line from which a phone calls: the one named in From, or by a hidden caller in another
-/// header, else its first.
+/// The line that a phone calls from: the one named in From or, for an anonymous call, in another header; otherwise its
+/// first line.
 fn spoken_for(lines: Vec<Extension>, request: &Request) -> Option<Extension> {
     let from = request.headers.from();
     let from = from.and_then(|from| from.uri.user_text());
@@ -354,8 +348,7 @@ fn spoken_for(lines: Vec<Extension>, request: &Request) -> Option<Extension> {
     named.or(lines.first()).cloned()
 }
 
-/// The users in P-Preferred-Identity and Contact. A phone whose caller is hidden names its line
-/// there.
+/// The user parts of P-Preferred-Identity and Contact, where a phone names its line in an anonymous call.
 pub(crate) fn alternate_users(request: &Request) -> impl Iterator<Item = String> {
     let headers = &request.headers;
     let preferred = headers.get(&HeaderName::PPreferredIdentity);
@@ -365,8 +358,8 @@ pub(crate) fn alternate_users(request: &Request) -> impl Iterator<Item = String>
     uris.filter_map(|uri| uri.user_text())
 }
 
-/// Judges the answer to a challenge, also for an account that does not exist. No row is read for that one: the
-/// credentials of the others come from memory, so the time of a read would tell them apart.
+/// Checks a digest response, even for an unknown account. No row is read in that case: existing credentials come from
+/// memory, so a read would be a timing side channel.
 fn judge(
     shared: &Shared,
     site: &Site,
@@ -394,8 +387,8 @@ fn judge(
     compare(shared, site, &credentials, answer, (request, source))
 }
 
-/// True if an answer was made with an earlier password of an extension: its phone was not told of the change, and
-/// nobody is guessing. Where there is no earlier one, it does the same work.
+/// Whether a digest response uses a previous password of the extension, which indicates an outdated phone rather than
+/// an attack. Does the same work if there is none, to keep the timing uniform.
 fn is_former(
     shared: &Shared,
     site: &Site,
@@ -413,7 +406,7 @@ fn is_former(
     former.any(|one| compare(shared, site, one, answer, sent) != DigestVerdict::Bad)
 }
 
-/// Judges the answer to a challenge by these credentials.
+/// Checks a digest response against these credentials.
 fn compare(
     shared: &Shared,
     site: &Site,
@@ -424,7 +417,7 @@ fn compare(
     let algorithm = match answer.algorithm {
         Algorithm::Md5 => DigestAlgorithm::Md5,
         Algorithm::Sha256 => DigestAlgorithm::Sha256,
-        // No phone was asked for it, so that there is no hash to compare with.
+        // We never offer this algorithm, so there is no hash to compare with.
         Algorithm::Sha512_256 => return DigestVerdict::Stale,
     };
     let ha1 = credentials.ha1.get(&algorithm).map(String::as_str);
@@ -432,16 +425,16 @@ fn compare(
     let verifier = &shared.verifier;
     let verdict = verifier.verify(answer, source, method, ha1.unwrap_or_default(), SystemTime::now());
     match verdict {
-        // Anybody can write another sender into a datagram. Only one who has got our challenge has guessed.
+        // UDP sources can be spoofed, so only a response to our own nonce counts as a guess.
         DigestVerdict::Stale => verdict,
         _ if ha1.is_none() || !site.digest.contains(&algorithm) => DigestVerdict::Bad,
         _ => verdict,
     }
 }
 
-/// True when a phone of one of these extensions is registered from this source address, with the
-/// same port, contact or instance (RFC 5626): a phone that restarts may have another port. Phones
-/// behind a proxy share its port.
+/// Whether a phone of one of these extensions is registered from this source address with the same port, Contact or
+/// instance (RFC 5626). The port alone is not enough: a restart may change it, and phones behind a proxy share the
+/// proxy's.
 fn is_at_home(shared: &Shared, site: &Site, lines: &[Extension], (request, flow): (&Request, &Flow)) -> bool {
     let state = shared.state.read();
     let key = |line: &Extension| (site.tenant.clone(), line.clone());
@@ -466,7 +459,7 @@ fn is_at_home(shared: &Shared, site: &Site, lines: &[Extension], (request, flow)
     })
 }
 
-/// Cuts an account name to the length that may be stored.
+/// Truncates an account name to the maximum stored length.
 fn cut(name: &str) -> &str {
     let end = name.floor_char_boundary(limits::USER_BYTES_MAX);
     name.get(..end).unwrap_or_default()

@@ -1,8 +1,8 @@
-//! Sources that guess passwords or search for accounts: this node notices them and tells the others. The state
-//! decides how far each is held back, and every node does so within a second.
+//! Detects password guessing and account scans, and reports them to the cluster. The state machine decides the ban
+//! level, and every node enforces it within a second.
 //!
-//! Only wrong answers to a challenge that was sent to their source count as guesses. Requests that are asked for
-//! a password and never give one may have a forged sender: such a source is slowed down at most.
+//! Only wrong responses to a challenge sent to the same source count as guesses. Requests that never answer a challenge
+//! may be spoofed, so their source is throttled at most.
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
@@ -25,9 +25,9 @@ use super::failed_logins::{SipLoginAttempt, increment_bucket};
 use crate::Shared;
 use crate::limits;
 
-/// Sources are told together, this often at most.
+/// Suspects are reported in batches at this interval.
 const TELL: Duration = Duration::from_millis(500);
-/// How long a command may take. A source that goes on is noticed again.
+/// A lost report is harmless: a source that continues is detected again.
 const PROPOSE: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
@@ -41,24 +41,24 @@ struct Watched {
     /// Wrong passwords by source.
     #[default(Buckets::new(limits::GUESSERS_MAX, limits::GUESS_FORGIVEN_AFTER))]
     guesses: Buckets<IpAddr>,
-    /// The same by source and account.
+    /// Wrong passwords by source and account.
     #[default(Buckets::new(limits::GUESSERS_MAX, limits::GUESS_FORGIVEN_AFTER))]
     pairs: Buckets<u64>,
     /// Sources and accounts with a wrong password within the last hour.
     #[default(Buckets::new(limits::GUESSERS_MAX, limits::ACCOUNT_COUNTED_AGAIN))]
     tried: Buckets<u64>,
-    /// How many accounts were tried, by source.
+    /// Distinct accounts tried, by source.
     #[default(Buckets::new(limits::GUESSERS_MAX, limits::ACCOUNT_FORGIVEN_AFTER))]
     accounts: Buckets<IpAddr>,
-    /// Requests without a password by source, since one from there had the right one.
+    /// Requests without credentials by source, since its last successful login.
     #[default(Buckets::new(limits::GUESSERS_MAX, limits::SCAN_FORGIVEN_AFTER))]
     scans: Buckets<IpAddr>,
-    /// Sources that did too much, and are not told yet.
+    /// Sources over a threshold that have not been reported yet.
     found: BTreeMap<(IpAddr, Option<String>, BanReason), Suspect>,
 }
 
 impl BanTracker {
-    /// A password was wrong. Phones that are registered from there do not count.
+    /// Records a wrong password. Phones registered from that source are exempt.
     pub fn on_wrong_password(&self, attempt: SipLoginAttempt<'_>, now: Instant) {
         if attempt.is_at_home {
             return;
@@ -73,6 +73,7 @@ impl BanTracker {
         }
         let most = limits::ACCOUNTS_GUESSED;
         let is_new = watched.tried.has_capacity(&pair, 1, now);
+        // Every attempt renews the entry, so a phone that retries a wrong password for days counts as one account.
         increment_bucket(&mut watched.tried, pair, 1, now);
         if is_new && is_too_much(&mut watched.accounts, source, most, now) {
             watched.find(source, None, (BanReason::ManyAccounts, most));
@@ -83,7 +84,7 @@ impl BanTracker {
         }
     }
 
-    /// A sender is asked for a password, and has given none.
+    /// Records a challenge to a request without credentials.
     pub fn on_challenged(&self, source: IpAddr, now: Instant) {
         let source = source_of(source);
         let mut watched = self.watched.lock();
@@ -93,7 +94,7 @@ impl BanTracker {
         }
     }
 
-    /// A sender there has the right password: the requests without one were the beginnings of logins.
+    /// Resets the scan count after a successful login: the earlier requests were ordinary first attempts.
     pub fn on_authenticated(&self, source: IpAddr) {
         self.watched.lock().scans.reset(&source_of(source));
     }
@@ -113,8 +114,8 @@ impl Watched {
     }
 }
 
-/// Counts one. True if that is too much; then counting begins anew, so that a source is told no more often than it
-/// goes so far.
+/// Increments a counter, and returns true if it reached `max`. It is then reset, so a source is reported once per `max`
+/// events.
 fn is_too_much<K: Eq + std::hash::Hash + Copy>(buckets: &mut Buckets<K>, key: K, most: u32, now: Instant) -> bool {
     increment_bucket(buckets, key, most, now);
     let is_full = !buckets.has_capacity(&key, most, now);
@@ -124,7 +125,7 @@ fn is_too_much<K: Eq + std::hash::Hash + Copy>(buckets: &mut Buckets<K>, key: K,
     is_full
 }
 
-/// Tells what was noticed here, and holds back those whom the state names, for ever.
+/// Reports this node's suspects, and enforces the replicated bans. Never returns.
 pub async fn run(shared: Arc<Shared>, wakes: WakeHub) {
     let mut changed = wakes.cluster();
     let mut every = beat::aligned_interval(TELL);
@@ -148,7 +149,7 @@ async fn tell(shared: &Shared) {
     }
 }
 
-/// Tells the transports which sources and networks are held back as a whole.
+/// Passes the source and network bans to the SIP transports.
 fn hold(shared: &Shared) {
     let held: Vec<(Network, SourceRestriction)> = {
         let state = shared.state.read();
@@ -159,7 +160,7 @@ fn hold(shared: &Shared) {
                 BanLevel::Slowed | BanLevel::Logins => SourceRestriction::Slowed,
                 BanLevel::Banned => SourceRestriction::Banned,
             };
-            // Without a prefix, the source is one.
+            // No prefix means a single host.
             let network = Network::new(row.source, row.prefix.unwrap_or(u8::MAX));
             Some((network, how))
         });
@@ -179,7 +180,7 @@ mod tests {
         suspects.on_wrong_password(attempt, now);
     }
 
-    /// The sources that are told, and the account if it is one.
+    /// The reported sources, each with its account for a per-account ban.
     fn told(suspects: &BanTracker) -> Vec<(String, Option<String>)> {
         let all = suspects.take().into_iter();
         all.map(|one| (one.source.to_string(), one.account)).collect()
@@ -204,7 +205,7 @@ mod tests {
         for account in 0..limits::GUESSES_BANNED + 50 {
             guesses(&suspects, "192.0.2.1", &account.to_string(), now);
         }
-        // For many accounts, and for many guesses.
+        // Once for too many accounts, and once for too many failures.
         let source = ("192.0.2.1".to_owned(), None);
         assert_eq!(told(&suspects), [source.clone(), source]);
     }
@@ -212,7 +213,7 @@ mod tests {
     #[test]
     fn one_password_for_many_accounts_names_the_source() {
         let (suspects, now) = (BanTracker::default(), Instant::now());
-        // A few phones with an old password try it again and again.
+        // A few phones keep retrying an old password.
         for _ in 1..limits::GUESSES_PER_ACCOUNT {
             for account in 1..limits::ACCOUNTS_GUESSED {
                 guesses(&suspects, "192.0.2.1", &account.to_string(), now);

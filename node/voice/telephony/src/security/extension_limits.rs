@@ -1,15 +1,13 @@
-//! Limits how much one extension may begin at this node, so that a stolen password or a forged
-//! address takes little from everybody else.
+//! Per-extension rate limits on this node, which contain the damage from a stolen password or a spoofed address.
 //!
-//! Each extension has an allowance for calls, one for emergency calls, one for registrations and one
-//! for subscriptions.
-//! Part of each is kept for sources that have begun little lately, so that the owner of a stolen
-//! password can still call. A phone that refreshes its registration has an allowance of its own.
-//! A fixed device is known by its source address alone, which can be forged; no ACK ever follows such
-//! an INVITE, so few of its calls may be without one. The same holds for trunks, which have more.
+//! Each extension has separate budgets for calls, emergency calls, registrations and subscriptions. Part of each is
+//! reserved for sources with little recent activity, so that the legitimate owner of a stolen password can still call.
+//! Registration refreshes have their own budget per phone. A static device is identified only by its source address,
+//! which can be spoofed; a spoofed INVITE is never followed by an ACK, so its unacknowledged calls are capped. Trunks
+//! have a similar, higher cap.
 //!
-//! Trusted networks of the node file are not limited, with one exception: the calls of an extension
-//! have only their share of the RTP ports, wherever they come from.
+//! The node file's trusted networks are exempt, with one exception: an extension's RTP port quota applies regardless of
+//! source.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -28,15 +26,14 @@ use crate::limits;
 pub enum RateLimitedRequest {
     Call,
     EmergencyCall,
-    /// A registration, or a change of one.
+    /// A new or changed registration.
     Registration,
-    /// A subscription, or a change of one.
+    /// A new or changed subscription.
     Subscription,
 }
 
-/// The requests of one kind.
+/// The rate limiter for one kind of request.
 struct Allowance {
-    /// As many may begin at once.
     burst: u32,
     by_extension: Buckets<TenantKey<Extension>>,
     by_source: Buckets<(TenantKey<Extension>, IpAddr)>,
@@ -55,20 +52,20 @@ impl Allowance {
     fn take(&mut self, extension: &TenantKey<Extension>, source: IpAddr, now: Instant) -> bool {
         let own = (extension.clone(), source);
         let is_quiet = self.by_source.try_acquire(own, limits::EXTENSION_FEW, now);
+        // Busy sources cannot take the last quarter, so the owner of a stolen password can still get through.
         let kept = if is_quiet { 0 } else { self.burst / 4 };
         let limit = self.burst - kept;
         self.by_extension.try_acquire(extension.clone(), limit, now)
     }
 }
 
-/// Far ends that are known by an address alone, and whose calls without ACK are counted together.
+/// A peer identified only by its address, whose unacknowledged calls are counted together.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Device {
-    /// All fixed devices at a host.
+    /// All static devices on a host.
     AnyAt(IpAddr),
-    /// One of them.
+    /// One static device.
     At(IpAddr, Extension),
-    /// The far end of a trunk.
     Trunk(TenantKey<TrunkName>),
 }
 
@@ -77,52 +74,52 @@ pub struct ExtensionLimits {
     emergency_calls: Mutex<Allowance>,
     registrations: Mutex<Allowance>,
     subscriptions: Mutex<Allowance>,
-    /// Refreshes of registrations, by Call-ID.
+    /// Registration refreshes, by Call-ID.
     refreshes: Mutex<Buckets<(TenantKey<Extension>, String)>>,
-    /// Calls refused lately.
+    /// Recently refused calls.
     refused: Mutex<Buckets<TenantKey<Extension>>>,
-    /// Calls of fixed devices and trunks without ACK.
+    /// Unacknowledged calls from static devices and trunks.
     unconfirmed: Arc<Mutex<HashMap<Device, usize>>>,
-    /// Pairs of RTP ports that the calls of each extension have.
+    /// RTP port pairs in use, by extension.
     ports: Pairs,
-    /// The same for its emergency calls, which its other calls do not hinder.
+    /// RTP port pairs in use by emergency calls, which have a separate quota.
     emergency_ports: Pairs,
-    /// The pairs that this node can have at once.
+    /// This node's capacity in RTP port pairs.
     pairs: usize,
-    /// The most that one extension may have, so that it leaves ports to others.
+    /// The per-extension quota in port pairs.
     ports_max: AtomicUsize,
 }
 
-/// How many pairs of RTP ports each extension has.
+/// RTP port pairs in use, by extension.
 type Pairs = Arc<Mutex<HashMap<TenantKey<Extension>, usize>>>;
 
-/// Calls over one trunk at a node that ring, or wait for the ACK of our answer; a further one gets 503. Only forged ones
-/// are ever so many, unless the trunk has more channels. There are fewer where these would take too many RTP ports.
+/// Maximum calls per trunk and node that are ringing or awaiting an ACK; excess calls get 503. Only spoofed calls reach
+/// this number, unless the trunk has more channels. The limit is lower if RTP ports are scarce.
 const UNCONFIRMED_PER_TRUNK: usize = 500;
 
-/// Pairs of RTP ports that a call takes: one for the caller, one for the party that is called.
+/// RTP port pairs per call: one for the caller, one for the callee.
 const PORTS_PER_CALL: usize = 2;
 
-/// The part of these pairs that one extension may have.
+/// One extension's quota of these port pairs.
 fn share_of(pairs: usize) -> usize {
     (pairs * limits::EXTENSION_PORTS_PERCENT / 100).max(PORTS_PER_CALL)
 }
 
-/// Pairs of RTP ports that a call of an extension has at this node, given back when dropped.
+/// RTP port pairs reserved for an extension's call, released on drop.
 pub struct RtpPortPermit {
     taken: Pairs,
     extension: TenantKey<Extension>,
     pairs: usize,
 }
 
-/// The place of a call of a fixed device or trunk that has no ACK yet, given back when dropped.
+/// A slot for an unacknowledged call from a static device or trunk, released on drop.
 pub struct UnackedPermit {
     calls: Arc<Mutex<HashMap<Device, usize>>>,
     devices: Vec<Device>,
 }
 
 impl ExtensionLimits {
-    /// Nothing has begun yet. This node can have audio for `pairs` legs at once.
+    /// `capacity` is the number of legs that this node can carry media for.
     pub fn new(pairs: usize) -> Self {
         let allowance = |burst, every| Mutex::new(Allowance::new(burst, every));
         let most = limits::EXTENSIONS_COUNTED_MAX;
@@ -141,13 +138,13 @@ impl ExtensionLimits {
         }
     }
 
-    /// From now on a service address has `port_pairs` pairs of RTP ports.
+    /// Sets the number of RTP port pairs per service address.
     pub fn set_port_pairs(&self, port_pairs: usize) {
         let most = share_of(port_pairs.min(self.pairs));
         self.ports_max.store(most, Ordering::Relaxed);
     }
 
-    /// Takes a request from the allowance of an extension; false when nothing is left.
+    /// Counts a request against an extension's rate limit. Returns false if it is exceeded.
     pub fn admit_request(
         &self,
         begins: RateLimitedRequest,
@@ -164,76 +161,76 @@ impl ExtensionLimits {
         allowance.lock().take(extension, source_of(source), now)
     }
 
-    /// Takes a refresh from the allowance of one registration, which the extension must have; false when nothing is
-    /// left. So nobody else who registers at the extension keeps this phone from staying registered.
+    /// Counts a refresh against the rate limit of one existing registration. Returns false if it is exceeded. The limit
+    /// is separate so that others who register as the extension cannot make this phone's registration lapse.
     pub fn admit_refresh(&self, extension: &TenantKey<Extension>, call_id: &str, now: Instant) -> bool {
         let own = (extension.clone(), call_id.to_owned());
         let mut refreshes = self.refreshes.lock();
         refreshes.try_acquire(own, limits::EXTENSION_FEW, now)
     }
 
-    /// Takes the RTP ports of a further call of an extension that has `begun` so many live ones.
-    /// `None` if too few would be left to others. The ports count from now on, because many calls may
-    /// arrive before the first of them is committed.
+    /// Reserves RTP ports for another call from an extension with `live_calls` calls. `None` if that would exceed its
+    /// quota. The ports count immediately, because many calls may arrive before the first is committed.
     pub fn admit_call(&self, extension: &TenantKey<Extension>, begun: usize) -> Option<RtpPortPermit> {
         let most = self.ports_max.load(Ordering::Relaxed);
+        // Calls that failed over from another node hold no permit here, so the replicated count is checked too.
         let leaves_ports = (begun + 1) * PORTS_PER_CALL <= most;
         let ports = leaves_ports.then(|| self.reserve_ports(extension, PORTS_PER_CALL));
         ports.flatten()
     }
 
-    /// Takes the RTP ports of an emergency call of an extension. The first [`EMERGENCY_CALLS`] here always have
-    /// theirs; further ones have a part of all, so that a stolen password leaves some to others.
+    /// Reserves RTP ports for an emergency call. The first [`EMERGENCY_CALLS`] on this node always get them; further
+    /// ones are subject to the quota, so that a stolen password cannot exhaust the ports.
     pub fn admit_emergency(&self, extension: &TenantKey<Extension>) -> Option<RtpPortPermit> {
         let most = self.ports_max.load(Ordering::Relaxed);
         let most = most.max(EMERGENCY_CALLS * PORTS_PER_CALL);
         take(&self.emergency_ports, extension, (PORTS_PER_CALL, most))
     }
 
-    /// Takes further pairs of RTP ports for a call of an extension.
+    /// Reserves additional RTP port pairs for an extension's call.
     pub fn reserve_ports(&self, extension: &TenantKey<Extension>, pairs: usize) -> Option<RtpPortPermit> {
         let most = self.ports_max.load(Ordering::Relaxed);
         take(&self.ports, extension, (pairs, most))
     }
 
-    /// Notes a call that was refused and has left a record.
+    /// Counts a refused call that produced a CDR.
     pub fn record_rejection(&self, extension: TenantKey<Extension>, now: Instant) {
         let mut refused = self.refused.lock();
         refused.add(extension, limits::REFUSED_RECORDED, now);
     }
 
-    /// True when so many calls of an extension were refused that a further one needs no record.
+    /// Whether an extension has had so many calls refused that further ones need no CDR.
     pub fn is_rejected_often(&self, extension: &TenantKey<Extension>, now: Instant) -> bool {
         let refused = self.refused.lock();
         !refused.has_capacity(extension, limits::REFUSED_RECORDED, now)
     }
 
-    /// A place for a call of a fixed device until its ACK comes. `None` when there is none left.
+    /// Reserves a slot for a static device's call until its ACK. `None` at the limit.
     pub fn reserve_unacked_device(&self, host: IpAddr, device: &Extension) -> Option<UnackedPermit> {
         let own = Device::At(host, device.clone());
         self.await_ack_of(&[(Device::AnyAt(host), limits::UNCONFIRMED_PER_HOST), (own, limits::UNCONFIRMED_PER_DEVICE)])
     }
 
-    /// The same for a call over a trunk with so many channels. A carrier never has more calls than these.
+    /// Reserves a slot for a trunk call until its ACK. A carrier never has more calls than `channels`.
     pub fn reserve_unacked_trunk(&self, trunk: TenantKey<TrunkName>, channels: u32) -> Option<UnackedPermit> {
         self.await_ack_of(&[(Device::Trunk(trunk), self.places_over(channels))])
     }
 
-    /// How many calls over a trunk with so many channels may be without ACK.
+    /// The unacknowledged call limit for a trunk with this many channels.
     fn places_over(&self, channels: u32) -> usize {
         let channels = usize::try_from(channels).unwrap_or(usize::MAX);
         let ports = self.ports_max.load(Ordering::Relaxed);
         channels.max(UNCONFIRMED_PER_TRUNK.min(ports))
     }
 
-    /// True if calls without ACK have more than two thirds of the places of a trunk with so many channels.
+    /// Whether a trunk is above two thirds of its unacknowledged call limit.
     pub fn is_near_unacked_limit(&self, trunk: &TenantKey<TrunkName>, channels: u32) -> bool {
         let calls = self.unconfirmed.lock();
         let live = calls.get(&Device::Trunk(trunk.clone()));
         live.is_some_and(|live| 3 * live > 2 * self.places_over(channels))
     }
 
-    /// A place with each of these devices, which may have so many.
+    /// Reserves a slot under each `(device, limit)`, or none if any is at its limit.
     fn await_ack_of(&self, devices: &[(Device, usize)]) -> Option<UnackedPermit> {
         let mut calls = self.unconfirmed.lock();
         let has_room = |(device, most): &(Device, usize)| calls.get(device).is_none_or(|live| live < most);
@@ -250,7 +247,7 @@ impl ExtensionLimits {
     }
 }
 
-/// Takes so many pairs of RTP ports for an extension, if it then has no more than `most`.
+/// Reserves port pairs for an extension, unless its total would exceed `max`.
 fn take(all: &Pairs, extension: &TenantKey<Extension>, (pairs, most): (usize, usize)) -> Option<RtpPortPermit> {
     let mut taken = all.lock();
     let own = taken.get(extension).copied().unwrap_or_default() + pairs;
@@ -262,7 +259,7 @@ fn take(all: &Pairs, extension: &TenantKey<Extension>, (pairs, most): (usize, us
     Some(RtpPortPermit { taken: Arc::clone(all), extension: extension.clone(), pairs })
 }
 
-/// Lowers a count, and removes it at zero so that the table does not grow.
+/// Decrements a count, and removes it at zero so that the table does not grow.
 pub(super) fn release<K: Eq + std::hash::Hash>(counts: &mut HashMap<K, usize>, key: &K, amount: usize) {
     if let Some(count) = counts.get_mut(key) {
         *count -= amount;
@@ -279,7 +276,7 @@ impl Drop for RtpPortPermit {
 }
 
 impl UnackedPermit {
-    /// The trunk over which the call came; `None` for the call of a fixed device.
+    /// The call's trunk; `None` for a static device.
     pub fn trunk(&self) -> Option<&TenantKey<TrunkName>> {
         self.devices.iter().find_map(|device| match device {
             Device::Trunk(trunk) => Some(trunk),
@@ -400,7 +397,7 @@ mod tests {
         };
         // None of them is committed yet.
         assert_eq!([begun(180), begun(5_000), begun(4)], [22, 100, 1]);
-        // This node has taken them over from another one.
+        // Calls that failed over from another node count too.
         assert!(ExtensionLimits::new(180).admit_call(&own, 21).is_some());
         assert!(ExtensionLimits::new(180).admit_call(&own, 22).is_none());
     }
@@ -420,7 +417,7 @@ mod tests {
     fn many_emergency_calls_of_one_extension_leave_ports_to_others() {
         let extensions = ExtensionLimits::new(180);
         let begin = |name: &str| extensions.admit_emergency(&extension(name));
-        // Its other calls take nothing from them.
+        // Ordinary calls do not use the emergency quota.
         let talks = (0..100).map_while(|_| extensions.admit_call(&extension("1001"), 0));
         let talks: Vec<_> = talks.collect();
         let calls: Vec<_> = (0..100).map_while(|_| begin("1001")).collect();

@@ -1,15 +1,13 @@
-//! Wrong passwords: they slow down further attempts, and are reported in the log, as events and
-//! in a metric.
+//! Throttles failed SIP logins, and reports them in the log, as events and in a metric.
 //!
-//! Attempts are counted by pairs of source address and account. After a few wrong passwords,
-//! further answers of that pair are not checked for a while: they get another challenge, just
-//! like a wrong answer. Other phones behind the same address are not affected, nor is the same
-//! account elsewhere. A phone that is registered from this address has an allowance of its own, so
-//! that a stranger behind the same address does not lock it out. Knowing the phone's port,
-//! contact or instance gains no more than that second allowance.
+//! Failures are counted per source address and account. After a few, that pair's digest responses are not checked for a
+//! while: they are challenged again, exactly like a wrong response. Other phones behind the same address are
+//! unaffected, as is the same account elsewhere. A phone registered from the address has its own budget, so that an
+//! attacker behind the same NAT cannot lock it out. Knowing the phone's port, Contact or instance gains only that
+//! second budget.
 //!
-//! Only answers to a challenge that was sent to their source are counted, so that forged
-//! datagrams cannot make an innocent source look guilty.
+//! Only responses to a challenge sent to the same source are counted, so that spoofed datagrams cannot get an innocent
+//! source blocked.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
@@ -28,14 +26,14 @@ use tracing::{debug, warn};
 use crate::Shared;
 use crate::limits;
 
-/// How long the commit of a summary may take. The next summary follows soon.
+/// Commit timeout for a summary. The next summary follows soon.
 const PROPOSE: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug)]
 pub struct SipLoginAttempt<'a> {
     pub source: IpAddr,
     pub account: &'a str,
-    /// A phone of this account is registered from there, with the same port or contact.
+    /// A phone of this account is registered from this source, with the same port or Contact.
     pub is_at_home: bool,
 }
 
@@ -56,17 +54,17 @@ struct Guesses {
     sources: Buckets<IpAddr>,
     #[default(Buckets::new(limits::GUESSERS_MAX, limits::GUESS_FORGIVEN_AFTER))]
     accounts: Buckets<u64>,
-    /// Lines in the log, by source.
+    /// Log rate limit by source.
     #[default(Buckets::new(limits::LOGIN_SOURCES_MAX, limits::LOGIN_LINE_EVERY))]
     lines: Buckets<IpAddr>,
     /// Failed logins not reported yet, by source.
     untold: HashMap<IpAddr, FailedLogins>,
-    /// Failed logins for which `untold` had no room.
+    /// Failed logins that did not fit into `unreported`.
     others: u64,
 }
 
 impl SipLoginThrottle {
-    /// True if an answer is to be checked.
+    /// Whether this attempt's digest response should be checked.
     pub fn allows_attempt(&self, attempt: SipLoginAttempt<'_>, now: Instant) -> bool {
         let (source, account, pair) = self.keys(attempt);
         let guesses = self.guesses.lock();
@@ -78,7 +76,7 @@ impl SipLoginThrottle {
         guesses.pairs.has_capacity(&pair, allowed, now)
     }
 
-    /// A login succeeded: the wrong passwords before it were typing mistakes.
+    /// Records a successful login, and forgets the preceding failures as typos.
     pub fn record_success(&self, attempt: SipLoginAttempt<'_>) {
         let (_, _, pair) = self.keys(attempt);
         self.guesses.lock().pairs.reset(&pair);
@@ -95,8 +93,8 @@ impl SipLoginThrottle {
         self.record_throttled(attempt, now);
     }
 
-    /// An answer was not checked, or was made with an earlier password. It is reported as a failed login, but does not
-    /// prolong the pause: a phone that keeps trying gets in soon after its password was corrected.
+    /// Records an attempt that was throttled or used a previous password. It is reported as a failed login but does not
+    /// extend the lockout, so a phone that keeps retrying succeeds soon after its password is corrected.
     pub fn record_throttled(&self, attempt: SipLoginAttempt<'_>, now: Instant) {
         let SipLoginAttempt { source, account, .. } = attempt;
         self.failed.fetch_add(1, Ordering::Relaxed);
@@ -122,8 +120,7 @@ impl SipLoginThrottle {
         self.failed.load(Ordering::Relaxed)
     }
 
-    /// The failed logins that are not reported yet, the busiest sources first, and how many more
-    /// there were.
+    /// Takes the unreported failures: the busiest sources first, and a count of the rest.
     fn sum_up(&self) -> (Vec<FailedLogins>, u64) {
         let (untold, mut others) = {
             let mut guesses = self.guesses.lock();
@@ -137,7 +134,7 @@ impl SipLoginThrottle {
         (all, others)
     }
 
-    /// Hashes of the source, of the account, and of both.
+    /// The bucket keys for the source, the account, and their pair.
     fn keys(&self, attempt: SipLoginAttempt<'_>) -> (IpAddr, u64, u64) {
         let source = source_of(attempt.source);
         let of = self.hasher.hash_one(attempt.account);
@@ -146,8 +143,8 @@ impl SipLoginThrottle {
     }
 }
 
-/// Adds one to a bucket. If there is no place for it, all are emptied: to look for an idle one each time
-/// would take long while somebody floods the table.
+/// Increments a bucket. A full table is cleared, because searching for an idle bucket each time would be slow during a
+/// flood.
 pub(crate) fn increment_bucket<K: Eq + std::hash::Hash + Copy>(
     buckets: &mut Buckets<K>,
     key: K,
@@ -160,7 +157,7 @@ pub(crate) fn increment_bucket<K: Eq + std::hash::Hash + Copy>(
     }
 }
 
-/// Reports summaries of failed logins in the log and as events, for ever.
+/// Reports summaries of failed logins in the log and as events. Never returns.
 pub async fn run_reporter(shared: Arc<Shared>) {
     loop {
         tokio::time::sleep(limits::LOGINS_SUMMED_UP).await;
@@ -168,7 +165,7 @@ pub async fn run_reporter(shared: Arc<Shared>) {
         if failed.is_empty() {
             continue;
         }
-        // A single failure has its own line already.
+        // A single failure has already been logged.
         for one in failed.iter().filter(|one| one.count > 1) {
             let FailedLogins { source, account, count } = one;
             warn!(code = "SW0310", %source, account, count, "logins failed");
@@ -234,7 +231,7 @@ mod tests {
         assert!(!logins.allows_attempt(guesser, now));
         let phone = SipLoginAttempt { is_at_home: true, ..guesser };
         assert!(logins.allows_attempt(phone, now));
-        // Knowing the phone's port or contact gains a guesser only a few more tries.
+        // Knowing the phone's port or Contact gains an attacker only a few more attempts.
         assert_eq!(judged(&logins, phone, now), 5);
     }
 

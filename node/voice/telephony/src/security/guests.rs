@@ -1,11 +1,9 @@
-//! Limits the calls of strangers, who have proved nothing: how many may live and how fast they
-//! may begin. Counts refused calls by cause.
+//! Concurrency and rate limits for guest (unauthenticated) calls, and rejection counters by cause.
 //!
-//! These are the limits of one node. How many calls live from one source is also counted over all nodes, by
+//! These limits are per node. Concurrent calls per source are also limited cluster-wide, by
 //! [`State::is_at_guest_limit`](strowger_state::State::is_at_guest_limit).
 //!
-//! A refused stranger leaves a number in a metric and nothing else. Trusted networks of the
-//! node file are not limited.
+//! A rejected guest call only increments a metric. The node file's trusted networks are exempt.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -63,7 +61,7 @@ causes! {
 }
 
 impl GuestRejection {
-    /// The cause, from that for which the state refuses a stranger.
+    /// Maps the cause with which the state machine refuses a guest.
     pub fn from_cause(cause: Cause) -> Self {
         match cause {
             Cause::NOT_REGISTERED => Self::Unreachable,
@@ -84,13 +82,13 @@ struct Calls {
     by_source: HashMap<IpAddr, usize>,
     /// Live calls by service address.
     by_address: HashMap<IpAddr, usize>,
-    /// The most live calls at one service address.
+    /// The concurrent call limit per service address.
     per_address: usize,
-    /// The most live calls at all of them.
+    /// The concurrent call limit across all service addresses.
     in_all: usize,
-    /// Calls begun lately by sources that anybody may have forged.
+    /// The rate limit for sources that may be spoofed.
     begun: Begun,
-    /// Those of sources that have proved where they are. Forged ones use up nothing of this.
+    /// The rate limit for sources with verified return routability, which spoofed calls cannot exhaust.
     begun_there: Begun,
 }
 
@@ -108,7 +106,7 @@ impl Begun {
         }
     }
 
-    /// Takes a call from the allowance of its source and from that of all; false when nothing is left.
+    /// Counts a call against the per-source and total rate limits. Returns false if either is exceeded.
     fn take(&mut self, source: IpAddr, now: Instant) -> bool {
         let burst = limits::STRANGER_CALLS_BURST;
         let is_new = self.by_source.has_capacity(&source, 1, now);
@@ -123,21 +121,21 @@ impl Begun {
     }
 }
 
-/// The place of one stranger's call, given back when dropped.
+/// The slot of one guest call, released on drop.
 pub struct GuestPermit {
     calls: Arc<Mutex<Calls>>,
     source: IpAddr,
     address: IpAddr,
 }
 
-/// The calls for which a part of these pairs of ports is enough. A call takes two pairs.
+/// The number of calls that fit into a percentage of these port pairs. A call takes two pairs.
 fn calls_in(pairs: usize, percent: usize) -> usize {
     (pairs / 2 * percent / 100).max(1)
 }
 
 impl GuestLimits {
-    /// No calls yet. A service address has `port_pairs` pairs of RTP ports, and this process may
-    /// open `pairs_max` of them at all its addresses together.
+    /// `port_pairs` is the number of RTP port pairs per service address, and `pairs_max` the total that this process
+    /// may open.
     pub fn new(port_pairs: usize, pairs_max: usize) -> Self {
         let calls = Calls {
             by_source: HashMap::new(),
@@ -150,14 +148,14 @@ impl GuestLimits {
         Self { calls: Arc::new(Mutex::new(calls)), refused: Default::default() }
     }
 
-    /// From now on a service address has `port_pairs` pairs of RTP ports.
+    /// Sets the number of RTP port pairs per service address.
     pub fn set_port_pairs(&self, port_pairs: usize) {
         let most = calls_in(port_pairs, limits::STRANGER_PORTS_PERCENT);
         self.calls.lock().per_address = most;
     }
 
-    /// Takes a place for a call from `source` to one of our service addresses. `is_there` is true for a source that has
-    /// proved where it is.
+    /// Reserves a slot for a call from `source` to a service address. `is_verified` means that the source has passed
+    /// the return routability check.
     pub fn admit(
         &self,
         (source, is_there): (IpAddr, bool),
@@ -183,7 +181,7 @@ impl GuestLimits {
         Ok(self.adopt(source, address))
     }
 
-    /// The place of a call that another node admitted and this one has taken over.
+    /// The slot for a call that failed over from the node that admitted it.
     pub fn adopt(&self, source: IpAddr, address: IpAddr) -> GuestPermit {
         let source = source_of(source);
         let mut calls = self.calls.lock();
@@ -226,7 +224,7 @@ mod tests {
         std::net::Ipv4Addr::from_bits(0x0a00_0000 + n).into()
     }
 
-    /// A source that may be forged.
+    /// A source that may be spoofed.
     fn claimed(n: u32) -> (IpAddr, bool) {
         (source(n), false)
     }

@@ -1,5 +1,5 @@
-//! Tells the phones of the house from the far end of a trunk that is known by its address. The `sources` of a
-//! trunk may be a whole network, and phones may be in it.
+//! Distinguishes internal phones from an IP-authenticated trunk. A trunk's `sources` may be a whole network that also
+//! contains phones.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -12,13 +12,13 @@ use strowger_state::State;
 use super::auth::alternate_users;
 use crate::registrar::bindings;
 
-/// True if a request from `remote` comes from a phone of the house, and not over the trunk whose network that is.
+/// Whether a request from `remote`, inside a trunk's network, comes from an internal phone rather than the trunk.
 ///
-/// A phone answers our challenge, or names an extension that is registered from the same host or has its device
-/// there. One that has just started is registered nowhere yet: it names an extension in our domain.
+/// A phone either answers our challenge, or names an extension that is registered or has its static device on the same
+/// host. A phone that has just booted is not registered yet, but names an extension in our domain.
 ///
-/// With `is_far_end` the trunk names this very host. The exchange there may have callers with the same numbers, so
-/// that a name counts only from the very port of that phone.
+/// `is_trunk_host` means that the trunk lists exactly this host. The PBX there may have callers with the same numbers,
+/// so a name then counts only from the phone's own port.
 pub fn is_internal_phone(
     state: &State,
     site: &Site,
@@ -40,8 +40,7 @@ pub fn is_internal_phone(
     is_extension && !is_far_end && from.as_ref().is_some_and(is_ours)
 }
 
-/// True if a phone of the extension is registered from this host, or its fixed device is there; with `is_exact`,
-/// at this very port.
+/// Whether the extension is registered or has its static device on this host; with `is_exact`, also on this port.
 fn is_at(state: &State, site: &Site, extension: &Extension, (remote, is_exact): (SocketAddr, bool)) -> bool {
     let Some(spec) = site.extensions.get(extension) else {
         return false;
@@ -56,7 +55,7 @@ fn is_at(state: &State, site: &Site, extension: &Extension, (remote, is_exact): 
     })
 }
 
-/// True if `sources` of the trunk name this host alone, and not only a network in which there may be others.
+/// Whether the trunk's `sources` list this exact host, and not just a network that contains it.
 pub fn has_exact_source(trunk: &TrunkSpec, host: IpAddr) -> bool {
     let mut networks = trunk.sources.iter();
     networks.any(|one| one.prefix_len() == one.max_prefix_len() && one.addr() == host)
@@ -87,7 +86,7 @@ mod tests {
         read.expect("valid").site
     }
 
-    /// 1001 is registered.
+    /// A state in which extension 1001 is registered.
     fn state() -> State {
         let mut state = State::default();
         let flow = FlowRef {
@@ -140,7 +139,7 @@ mod tests {
         let answer = "Authorization: Digest username=\"1002\", realm=\"t.example\", nonce=\"n\", \
                       uri=\"sip:112@t.example\", response=\"0\"\r\n";
         let device = ([10, 77, 0, 60], 5_060);
-        // Another program on the same machine, such as the exchange behind the trunk.
+        // Another process on the same host, such as the PBX behind the trunk.
         let beside = (PHONES.0, 5_070);
         let other = ([10, 77, 0, 99], 5_060);
         for (from, more, remote, in_network, alone) in [
@@ -151,7 +150,7 @@ mod tests {
             ("1009@10.77.0.60", "", device, true, true),
             ("1001@t.example", "", beside, true, false),
             (hidden, answer, beside, true, true),
-            // It has just started, or is a caller of another exchange.
+            // A phone that has just booted, or a caller on another PBX.
             ("1002@t.example", "", PHONES, true, false),
             ("1002@10.77.0.51", "", PHONES, false, false),
             ("1001@10.77.0.99", "", other, false, false),

@@ -1,9 +1,7 @@
-//! Tells the transports which phones, trunks and fixed devices are known, even if they have not
-//! sent anything yet. Messages of strangers from the same addresses do not use up their
-//! allowance, and their TCP connections are kept open.
+//! Gives the transports the known phones, trunks and static devices, even before they send anything. Their rate limits
+//! are separate from those of guests at the same addresses, and their TCP connections are kept open.
 //!
-//! This comes from the replicated rows, so that after a takeover the new holder of an address
-//! knows its phones.
+//! The list comes from the replicated state, so that the new holder of an address knows its phones after a failover.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -19,14 +17,13 @@ use strowger_state::State;
 use crate::trunk::dns;
 use crate::{Shared, legs};
 
-/// How often the rows are read.
 const LOOK: Duration = Duration::from_secs(5);
 
-/// How long the flow of a phone counts as known after each look. Then the flow of a contact that had
-/// to leave for another one is soon that of a stranger again, and its connection may be closed.
+/// How long a phone's flow stays known after each refresh. It is short, so that the flow of an evicted contact soon
+/// counts as a guest again, and its connection may be closed.
 const KEPT: Duration = Duration::from_secs(20);
 
-/// How long a phone's flow counts as known now, if its registration ends in `left` ms.
+/// The TTL for the flow of a phone whose registration expires in `remaining_ms`.
 pub fn flow_ttl(left: u64) -> Duration {
     Duration::from_millis(left).min(KEPT)
 }
@@ -47,7 +44,7 @@ pub async fn run(shared: Arc<Shared>) {
     }
 }
 
-/// The flows of registered phones, with how long they stay registered.
+/// The flows of registered phones, with their TTLs.
 fn phones(state: &State) -> Vec<(Flow, Duration)> {
     let rows = state.registrations.values();
     let bindings = rows.flat_map(|row| &row.bindings);
@@ -55,7 +52,7 @@ fn phones(state: &State) -> Vec<(Flow, Duration)> {
     bindings.map(|binding| (legs::to_sip_flow(&binding.flow), left(binding.expires_at))).collect()
 }
 
-/// Trunks and fixed devices of all sites.
+/// The trunks and static devices of all sites.
 fn peers(shared: &Shared, state: &State) -> Peers {
     let sites = || state.sites.values().map(|row| &*row.site);
     let networks = sites().flat_map(|site| site.trunks.values());
@@ -68,7 +65,7 @@ fn peers(shared: &Shared, state: &State) -> Peers {
     Peers::new(addresses, networks)
 }
 
-/// The addresses that extensions and agents of a site are called at.
+/// The static contact addresses of a site's extensions and agents.
 fn devices(site: &Site) -> impl Iterator<Item = IpAddr> {
     let extensions = site.extensions.values();
     let extensions = extensions.filter_map(|spec| spec.contact.as_ref());

@@ -1,9 +1,9 @@
-//! Callers who have proved nothing prove at least that they are where their INVITE comes from. Over UDP anybody can forge
-//! that address, and a few forged calls a second would use up what all such callers may begin together.
+//! Return routability check for guest callers. Over UDP the source address can be spoofed, and a few spoofed calls per
+//! second would exhaust the shared guest rate limit.
 //!
-//! This is asked for only when that is used up: the caller is sent to the same number once more (302), with a proof behind
-//! it that nobody else can know. It is a keyed hash, so that nothing has to be kept of the first call. A forger never gets
-//! it. Most phones and exchanges call again by themselves, and then draw from an allowance of their own.
+//! The check applies only once that limit is exhausted: the caller is redirected (302) to the same number with an
+//! unguessable proof appended. The proof is a keyed hash, so the first call leaves no state, and a spoofer never
+//! receives it. Most phones and PBXs follow the redirect automatically, and then use a separate rate limit.
 
 use std::net::IpAddr;
 
@@ -17,14 +17,14 @@ use strowger_sip::transport::{Flow, Protocol};
 
 use crate::Shared;
 
-/// The parameter of the number (RFC 3261 §19.1.6) that has the proof.
+/// The user parameter (RFC 3261 §19.1.6) that carries the proof.
 const PARAMETER: &str = "proof=";
-/// A proof is right for this time at least, and at most for twice as long, ms.
+/// A proof is valid for at least this long, and at most twice as long.
 const VALID_MS: u64 = 60_000;
-/// Letters of a proof, 4 bits each. Guesses get no answer.
+/// Hex digits in a proof, 4 bits each. Guesses get no response.
 const LETTERS: usize = 16;
 
-/// Makes proofs, and knows them again. They are right at the node that has sent them, until its process ends.
+/// Issues and verifies proofs. They are valid only on the issuing node, until it restarts.
 #[derive(SmartDefault)]
 pub struct RoutabilityKey {
     #[default(rand::random())]
@@ -38,7 +38,7 @@ impl RoutabilityKey {
         hash.to_hex().chars().take(LETTERS).collect()
     }
 
-    /// True if a call to this address of ours comes with the proof that was sent to `source`.
+    /// Whether `uri` carries the proof that was issued to `source`.
     fn is_right(&self, source: IpAddr, uri: &Uri, now: TimeMs) -> bool {
         let mut parts = uri.user.as_deref().unwrap_or_default().split(';');
         let given = parts.find_map(|part| part.strip_prefix(PARAMETER));
@@ -55,12 +55,12 @@ impl RoutabilityKey {
         })
     }
 
-    /// The same address with the proof for `source` behind its number. `None` if it has no number.
+    /// `uri` with the proof for `source` appended to its number. `None` if it has no number.
     fn with_proof(&self, source: IpAddr, uri: &Uri, now: TimeMs) -> Option<Uri> {
         let number = Subscriber::from_uri(uri).filter(|one| numbering::is_number(&one.text))?;
         let proof = self.proof(source, &number.text, now.0 / VALID_MS);
         let user = uri.user.as_deref().filter(|_| uri.is_sip())?;
-        // An earlier proof may be too old.
+        // Drop any earlier proof, which may have expired.
         let parts = user.split(';').filter(|part| !part.starts_with(PARAMETER));
         let parts: Vec<&str> = parts.collect();
         Some(Uri {
@@ -71,13 +71,13 @@ impl RoutabilityKey {
     }
 }
 
-/// True if a caller is surely at the address from which this call to `uri` has come.
+/// Whether the source address of a call to `uri` is verified.
 pub(crate) fn is_verified(shared: &Shared, flow: &Flow, uri: &Uri) -> bool {
     flow.protocol != Protocol::Udp || shared.proving.is_right(flow.remote.ip(), uri, wall())
 }
 
-/// The answer that asks a caller for that proof. `None` for one who has given it, or cannot; and if the answer would be
-/// longer than the INVITE, since it may go to somebody who has sent none.
+/// The 302 that requests a proof. `None` if the caller has given one or cannot, or if the response would be larger than
+/// the INVITE, which would allow amplification.
 pub(crate) fn challenge(shared: &Shared, invite: &IncomingInvite) -> Option<Response> {
     let (flow, uri) = (invite.flow(), &invite.request().uri);
     if is_verified(shared, &flow, uri) {

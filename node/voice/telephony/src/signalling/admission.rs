@@ -1,9 +1,8 @@
-//! A new INVITE becomes a committed call with an actor, or is refused with a clear reason.
+//! Call admission: a new INVITE either becomes a committed call with an actor, or is rejected with a clear reason.
 //!
-//! The cheapest checks come first: a node at its limit refuses before anything is examined, and
-//! a bad SDP offer is refused before the caller is authenticated. If a caller who has proved
-//! nothing would be refused by `apply` anyway, that happens here: nothing is committed, and
-//! only a metric counts it.
+//! The cheapest checks come first: a node at its limit rejects before inspecting anything, and a bad SDP offer is
+//! rejected before authentication. A guest call that `apply` would refuse anyway is rejected here, so it is only
+//! counted in a metric and never committed.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -47,33 +46,32 @@ use crate::security::return_routability;
 use crate::trunk::{carrier, missing_ack, rejections};
 use crate::{Shared, legs};
 
-/// A caller who hears nothing for this long would soon repeat the INVITE: send 100.
+/// Send 100 Trying after this long, before the caller retransmits the INVITE.
 const TRYING_AFTER: Duration = Duration::from_millis(150);
 
 /// The Request-URI has no number (Q.850: invalid number format).
 const INCOMPLETE: Cause = Cause { status: 484, q850: 28 };
 const NUMBER_TOO_LONG: Cause = Cause { status: 414, q850: 28 };
-/// The INVITE of a stranger is longer than what is stored (Q.850: message not accepted).
+/// A guest's INVITE is too large to store (Q.850: message not accepted).
 const MESSAGE_TOO_LONG: Cause = Cause { status: 513, q850: 95 };
 
 /// The commit has failed unexpectedly (Q.850: temporary failure).
 const INTERNAL_ERROR: Cause = Cause { status: 500, q850: 41 };
 
-/// True for a new call that is refused before anything is done for it, because so many others wait for their
-/// commit. Emergency calls never are, nor calls that go on with one that stands, as when a colleague who was asked
-/// gets the caller.
+/// Whether to shed a new call up front because too many others are awaiting commit. Emergency calls are exempt, as are
+/// calls that replace an existing dialog, such as in an attended transfer.
 pub fn is_too_busy(shared: &Shared, request: &Request) -> bool {
     shared.arriving.is_full(admission_priority(request))
         && !replaces::targets_own_dialog(shared, request)
         && put_off(shared, &request.uri)
 }
 
-/// The same for a call without a password, while more datagrams come than this node can handle.
+/// Whether to shed a call without credentials during a datagram flood.
 pub fn should_shed(shared: &Shared, to: &Uri, room: FloodBudget) -> bool {
     (room == FloodBudget::UsedUp || shared.arriving.is_saturated()) && put_off(shared, to)
 }
 
-/// Counts a new call as refused, unless it is an emergency call. True if it is refused.
+/// Counts a new call as shed and returns true, unless it is an emergency call.
 fn put_off(shared: &Shared, to: &Uri) -> bool {
     let is_refused = !is_for_help(shared, to);
     if is_refused {
@@ -82,7 +80,7 @@ fn put_off(shared: &Shared, to: &Uri) -> bool {
     is_refused
 }
 
-/// How much a request needs to be let in. One with a password answers our challenge.
+/// A request's admission priority. One with credentials is answering our challenge.
 pub fn admission_priority(request: &Request) -> ArrivalPriority {
     match request.headers.get(&HeaderName::Authorization) {
         Some(_) => ArrivalPriority::Asked,
@@ -90,7 +88,7 @@ pub fn admission_priority(request: &Request) -> ArrivalPriority {
     }
 }
 
-/// True if a call is for an emergency service, however its number is written.
+/// Whether a URI is an emergency number, in any formatting.
 fn is_for_help(shared: &Shared, to: &Uri) -> bool {
     let Some(Subscriber { text, .. }) = Subscriber::from_uri(to) else {
         return false;
@@ -102,7 +100,7 @@ fn is_for_help(shared: &Shared, to: &Uri) -> bool {
     sites.any(|row| emergency_service(&row.site, &to).is_some())
 }
 
-/// Takes in a new INVITE. Does not wait.
+/// Admits a new INVITE. Does not block.
 pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
     let has_lease = shared.cluster.lease_valid();
     let local = (!has_lease).then(|| local_for(shared, &invite)).flatten();
@@ -122,7 +120,7 @@ pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
     let names_leg = invite.request().headers.get(&HeaderName::Replaces).is_some();
     let to = match carrier::dialled_number(shared, &site, invite.request()) {
         Some(dialled) => shared.directories.for_site(&site).resolve(&site, &dialled),
-        // Our Contact has no number; the caller wants the place of a leg.
+        // An INVITE with Replaces targets our Contact, which has no number.
         None if names_leg => String::new(),
         None => return turn_away(shared, invite, GuestRejection::UnknownNumber, INCOMPLETE),
     };
@@ -161,7 +159,7 @@ pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
             }
             shared.routes.record_call(&from, &invite.flow());
             let ack = missing_ack::required_ack_proof(shared, &site, &from, &invite.flow());
-            // Before anything waits, so that a caller can have only so many INVITEs waiting.
+            // Acquire the permits before any await, to bound a caller's pending INVITEs.
             let places = match places(shared, &invite, &site, &from, (&to, names_leg), ack) {
                 Ok(places) => places,
                 Err(refused) => {
@@ -201,7 +199,7 @@ pub fn admit(shared: &Arc<Shared>, invite: IncomingInvite) {
     }
 }
 
-/// The telephony that takes a call without quorum, if it may be an emergency call or its callback.
+/// The node-local instance that takes a call without quorum, if it may be an emergency call or callback.
 fn local_for<'s>(shared: &'s Shared, invite: &IncomingInvite) -> Option<&'s Arc<Shared>> {
     let awaits = |one: &Shared| one.state.read().recent_emergency_callers(wall()).next().is_some();
     let may_be =
@@ -218,7 +216,7 @@ fn admissible(owner: &Shared, site: &Site, from: &Caller, to: String) -> Option<
     extension.map(|extension| extension.to_string())
 }
 
-/// The permit for a new call. Where this node has as many as it can, a few more are kept for emergency calls.
+/// The permit for a new call. A node at capacity still has a small reserve for emergency calls.
 fn permit(shared: &Shared, invite: &IncomingInvite) -> Option<CallPermit> {
     shared.limiter.try_acquire().or_else(|| {
         let is_help = is_for_help(shared, &invite.request().uri);
@@ -226,8 +224,8 @@ fn permit(shared: &Shared, invite: &IncomingInvite) -> Option<CallPermit> {
     })
 }
 
-/// The dialled number `to` as this caller meant it. For somebody who may not call outside, no route puts its prefix
-/// before a number that the site lacks.
+/// The dialled number, resolved for this caller. For a caller who may not dial out, an unknown number gets no route
+/// prefix.
 fn as_sent(shared: &Shared, site: &Arc<Site>, (from, request): (&Caller, &Request), to: String) -> String {
     if can_dial_out(site, from) {
         return to;
@@ -239,7 +237,7 @@ fn as_sent(shared: &Shared, site: &Arc<Site>, (from, request): (&Caller, &Reques
     })
 }
 
-/// Finds the leg whose place a caller wants, and commits the call.
+/// Resolves any Replaces target, applies overload control, and commits the call.
 fn enter(shared: &Arc<Shared>, invite: IncomingInvite, mut admitted: Admitted) {
     match replaces::target_leg(shared, invite.request(), &admitted.from) {
         Ok(replaces) => admitted.replaces = replaces,
@@ -253,7 +251,7 @@ fn enter(shared: &Arc<Shared>, invite: IncomingInvite, mut admitted: Admitted) {
     let claim = match &admitted.from.extension {
         _ if is_certain => ArrivalPriority::Certain,
         Some(_) => admission_priority(invite.request()),
-        // It needs no password, whatever its request has.
+        // This caller is not authenticated by digest, so any Authorization header is irrelevant.
         None => ArrivalPriority::New,
     };
     let Some(arrival) = shared.arriving.try_acquire(claim, Instant::now()) else {
@@ -262,24 +260,24 @@ fn enter(shared: &Arc<Shared>, invite: IncomingInvite, mut admitted: Admitted) {
     task::spawn(commit(Arc::clone(shared), invite, admitted, arrival));
 }
 
-/// True for a call to an emergency service. If somebody dials its number who may not call outside, that leads to the
-/// house, and the call waits like any other.
+/// Whether this is an emergency call. For a caller who may not dial out, the number is routed internally and gets no
+/// priority.
 fn calls_for_help(site: &Site, from: &Caller, to: &str) -> bool {
     can_dial_out(site, from) && emergency_service(site, to).is_some()
 }
 
-/// True if the caller repeats the INVITE as long as no answer comes.
+/// Whether the caller retransmits the INVITE until it gets a response.
 fn is_repeated(invite: &IncomingInvite) -> bool {
     invite.flow().protocol == Protocol::Udp && !invite.is_injected()
 }
 
-/// Refuses a description of audio to which we have no answer.
+/// Rejects an unacceptable SDP offer.
 fn refuse_offer(shared: &Shared, invite: IncomingInvite, why: &NegotiateError) {
     let response = invite.response(488);
     warn_and_refuse(shared, invite, response, &why.to_string());
 }
 
-/// The same for signalling or audio that is not encrypted as the caller's line needs it.
+/// Rejects a call whose signalling or media lacks the required encryption.
 fn refuse_protection(shared: &Shared, invite: IncomingInvite, (cause, why): (Cause, String)) {
     if cause == Cause::NOT_SECURE {
         return turn_away(shared, invite, GuestRejection::InClear, cause);
@@ -298,16 +296,15 @@ fn warn_and_refuse(shared: &Shared, invite: IncomingInvite, response: Response, 
 
 #[derive(Default)]
 pub struct CallPermits {
-    /// For a caller who has proved nothing: among strangers' calls, as long as the leg lives.
+    /// For a guest: a guest call slot, held for the lifetime of the leg.
     pub stranger: Option<GuestPermit>,
-    /// For a fixed device or a trunk over UDP: among its calls without ACK.
+    /// For a static device or a trunk over UDP: an unacknowledged call slot.
     pub unconfirmed: Option<UnackedPermit>,
-    /// For any other extension: its part of the RTP ports, as long as the leg lives.
+    /// For any other extension: ports from its RTP quota, held for the lifetime of the leg.
     pub ports: Option<RtpPortPermit>,
 }
 
-/// Takes the places that a call needs at this node, or says why it is refused here: then nothing is
-/// proposed.
+/// Acquires the permits that a call needs on this node. On rejection, nothing is proposed.
 fn places(
     shared: &Shared,
     invite: &IncomingInvite,
@@ -319,7 +316,7 @@ fn places(
     let tenant = &site.tenant;
     let (is_emergency, turned_away) = {
         let state = shared.state.read();
-        // The house may answer an emergency number itself, but only while its hours are open.
+        // The site may answer an emergency number internally, but only during opening hours.
         let destination = route(site, |hours| state.is_open(tenant, hours), from, to);
         let is_emergency = matches!(destination, Destination::Emergency { .. });
         (is_emergency, state.unlogged_limit_rejection(tenant, from, &destination))
@@ -329,8 +326,7 @@ fn places(
     }
     let source = invite.flow().remote.ip();
     if from.extension.is_none() && names_leg {
-        // It leads to no number that a caller over a trunk could be refused. Anybody who has proved
-        // nothing gets no leg.
+        // A Replaces INVITE has no number for which a trunk call could be refused, and a guest can never replace a leg.
         return Ok(CallPermits::default());
     }
     let Some(extension) = &from.extension else {
@@ -347,7 +343,7 @@ fn places(
         return Err((GuestRejection::ExtensionTooFast, Cause::CONGESTION));
     }
     if is_emergency {
-        // Its phone learns at once that there is no port. The state decides who gets the last ones.
+        // Fail fast if there is no port. The state machine decides who gets the last ones.
         let ports = shared.extensions.admit_emergency(&own);
         let ports = ports.ok_or((GuestRejection::Crowded, Cause::CONGESTION))?;
         return Ok(CallPermits { ports: Some(ports), ..CallPermits::default() });
@@ -362,7 +358,7 @@ fn places(
     places_of(shared, &own, source)
 }
 
-/// The place of a call over a trunk until its ACK comes.
+/// Reserves an unacknowledged call slot on a trunk.
 fn place_over(shared: &Shared, site: &Site, trunk: &TrunkName) -> Result<UnackedPermit, (GuestRejection, Cause)> {
     let channels = site.trunks.get(trunk).map_or(0, |spec| spec.channels);
     let trunk = (site.tenant.clone(), trunk.clone());
@@ -373,7 +369,7 @@ fn place_over(shared: &Shared, site: &Site, trunk: &TrunkName) -> Result<Unacked
     unconfirmed.ok_or((GuestRejection::Unconfirmed, Cause::CONGESTION))
 }
 
-/// The places of a call that an extension begins.
+/// The permits for a call from an extension.
 fn places_of(
     shared: &Shared,
     own: &TenantKey<Extension>,
@@ -384,7 +380,7 @@ fn places_of(
         (state.is_fixed_device(own), state.originated_call_count(own))
     };
     if !is_fixed {
-        // This holds for trusted networks too: a proxy with many phones behind it may be there.
+        // This applies to trusted networks too, which may contain a proxy with many phones behind it.
         let ports = shared.extensions.admit_call(own, begun);
         let ports = ports.ok_or((GuestRejection::Crowded, Cause::CROWDED))?;
         return Ok(CallPermits { ports: Some(ports), ..CallPermits::default() });
@@ -397,14 +393,14 @@ fn places_of(
     Ok(CallPermits { unconfirmed: Some(unconfirmed), ..CallPermits::default() })
 }
 
-/// Refuses a call for which there is no place. An extension that begins emergency calls faster than anybody dials is
-/// not refused if its phone repeats the INVITE: then there is room again.
+/// Rejects a call that got no permit. A rate-limited emergency call is dropped instead if the phone retransmits, so
+/// that a retransmission can be admitted.
 fn refuse_place(shared: &Shared, invite: IncomingInvite, (why, cause): (GuestRejection, Cause), is_help: bool) {
     if is_help && why == GuestRejection::ExtensionTooFast && is_repeated(&invite) {
         shared.strangers.count_rejection(why);
         return invite.discard();
     }
-    // Only strangers are refused for this, and forged calls may have used up what they may begin.
+    // Only guests hit this limit, and spoofed calls may have exhausted it.
     if why == GuestRejection::TooFast
         && let Some(question) = return_routability::challenge(shared, &invite)
     {
@@ -414,7 +410,7 @@ fn refuse_place(shared: &Shared, invite: IncomingInvite, (why, cause): (GuestRej
     turn_away(shared, invite, why, cause);
 }
 
-/// The place among strangers' calls; `None` for a caller who needs none.
+/// Reserves a guest call slot; `None` if the caller needs none.
 fn place(
     shared: &Shared,
     invite: &IncomingInvite,
@@ -435,7 +431,7 @@ fn place(
     let (source, address) = (flow.remote.ip(), shared.primary_address(flow.local.ip()));
     let is_there = return_routability::is_verified(shared, &flow, &invite.request().uri);
     let place = match shared.admit_guest((source, is_there), address) {
-        // Calls from there at other nodes count as well.
+        // This source's calls on other nodes count too.
         Ok(Some(_)) if shared.state.read().is_at_guest_limit(source) => Err(GuestRejection::TooManyCalls),
         known => known,
     };
@@ -453,9 +449,9 @@ struct Admitted {
     offer: Offer,
     permit: CallPermit,
     places: CallPermits,
-    /// Whether the ACK has to prove that the caller is there.
+    /// Whether the caller must confirm its address with an ACK.
     ack: AckProof,
-    /// The leg whose place the caller wants.
+    /// The leg named in the Replaces header.
     replaces: Option<OtherLeg>,
 }
 
@@ -578,7 +574,7 @@ async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted,
             let refusal_known = invite.reject(&response);
             withdraw(&shared, request, refusal_known, admitted.permit).await;
         }
-        // This node has proposed so much since that the outcome is not stored any more.
+        // `ReplyExpired`: the outcome was evicted by this node's later proposals.
         Err(CommandError::NoQuorum | CommandError::Forgotten) => refuse(invite, Cause::FAILURE),
         Err(why) => {
             warn!(%why, "call admission failed");
@@ -587,7 +583,7 @@ async fn commit(shared: Arc<Shared>, invite: IncomingInvite, admitted: Admitted,
     }
 }
 
-/// Makes sure that a call whose commit is uncertain rings nobody.
+/// Withdraws a call whose commit outcome is unknown, so that it does not ring.
 async fn withdraw(shared: &Shared, request: RequestId, refusal_known: Arc<AtomicBool>, permit: CallPermit) {
     let withdrawal =
         Withdrawal { commands: shared.commands.clone(), state: shared.state.clone(), request, refusal_known, permit };
@@ -602,7 +598,7 @@ fn contact(request: &Request) -> Option<String> {
     request.headers.contact_uri().map(|uri| uri.to_string())
 }
 
-/// Refuses a caller who has proved nothing, or not yet.
+/// Counts a rejection, and responds without retransmission, since the caller may be unauthenticated.
 fn turn_away(shared: &Shared, invite: IncomingInvite, why: GuestRejection, cause: Cause) {
     shared.strangers.count_rejection(why);
     if why == GuestRejection::TooManyCalls {
@@ -612,13 +608,13 @@ fn turn_away(shared: &Shared, invite: IncomingInvite, why: GuestRejection, cause
     invite.reject_without_retransmit(&response);
 }
 
-/// The service address has moved to another node, which gets the call. Over TCP the caller's
-/// connection is here and is closed, so the call is refused. If no new holder is known yet, a caller
-/// over UDP repeats the INVITE and reaches it, but not after a 100 (`told`).
+/// Leaves the call to the node that the service address has moved to. A TCP call is rejected, because its connection is
+/// on this node and will be closed. If the new holder is not known yet, a UDP caller reaches it by retransmitting,
+/// unless we have already sent a 100 (`sent_trying`).
 ///
-/// An INVITE that another node has passed on is refused: it would go back and forth between nodes
-/// that know different holders, and that node may have sent a 100. So is one that the caller has
-/// cancelled: the new holder would not know that, and ring.
+/// An INVITE relayed by another node is rejected: it could bounce between nodes that disagree on the holder, and that
+/// node may have sent a 100. So is a cancelled INVITE, since the new holder would not know of the CANCEL, and would
+/// ring.
 fn leave_to_new_holder(shared: &Shared, invite: IncomingInvite, told: bool) {
     if invite.is_cancelled() {
         return refuse(invite, Cause::CANCELLED);

@@ -1,15 +1,14 @@
-//! Asks a phone to answer a call by itself: for somebody who has just clicked on a number, or on the
-//! call that rings, for administrators who are to listen, and for agents who want it for the calls of their
-//! queues; and for paging and intercom.
+//! Auto-answer requests: for click-to-call and click-to-answer, for administrators who monitor a call, for agents who
+//! enable it for queue calls, and for paging and intercom.
 //!
-//! Invariant: nobody opens the microphone of a phone at which somebody else may sit, except an
-//! administrator, or by intercom if the site enables it.
+//! Invariant: a phone that another person may be using never has its microphone opened, except by an administrator, or
+//! by intercom if the site enables it.
 
 use strowger_model::call::{CallRow, LegRole};
 use strowger_sip::message::HeaderName;
 use strowger_state::State;
 
-/// True if the phones of this party are asked to answer the call by themselves.
+/// Whether this party's phones are asked to auto-answer the call.
 fn is_asked(state: &State, call: &CallRow, role: &LegRole) -> bool {
     let mut legs = call.legs.iter().filter(|leg| leg.is_live());
     if legs.any(|leg| leg.answers && leg.role == *role) {
@@ -31,8 +30,8 @@ fn is_asked(state: &State, call: &CallRow, role: &LegRole) -> bool {
     spec.is_some_and(|spec| spec.auto_answer) && !row.is_some_and(|row| row.seated_by_other)
 }
 
-/// The headers for a leg of this call to this party. Phones know one or the other of them; those
-/// that know none ring. Without auto-answer, Alert-Info carries the call's distinctive ring.
+/// The auto-answer headers for a leg. Phones support different ones; those that support none ring normally. Without
+/// auto-answer, Alert-Info carries the call's distinctive ring.
 pub fn headers(state: &State, call: &CallRow, role: &LegRole, host: &str) -> Vec<(HeaderName, String)> {
     if !is_asked(state, call, role) {
         let ring = state.alert_info(call, role);

@@ -1,8 +1,7 @@
-//! An agent's phone calls the last caller again: the number takes the place of the code, as if the phone had
-//! dialled it.
+//! Call return for agents: the feature code is replaced by the last caller's number, as if the phone had dialled it.
 //!
-//! Invariant: callers choose the number that they show. So only numbers that a click can call are taken, and
-//! no feature codes or emergency numbers.
+//! Invariant: caller ID is attacker-controlled, so only numbers that click-to-call allows are accepted, never feature
+//! codes or emergency numbers.
 
 use std::sync::Arc;
 
@@ -14,7 +13,7 @@ use strowger_model::site::Site;
 
 use crate::Shared;
 
-/// The number that a phone means with what it has dialled.
+/// Resolves toggle and call return codes in a dialled number.
 pub fn resolve_number(shared: &Shared, site: &Arc<Site>, from: &Caller, dialled: String) -> String {
     let Some(extension) = &from.extension else {
         return dialled;
@@ -32,12 +31,12 @@ pub fn resolve_number(shared: &Shared, site: &Arc<Site>, from: &Caller, dialled:
         let station = (site.tenant.clone(), extension.clone());
         state.last_caller(&station).map(str::to_owned)
     };
-    // Without a number the code stays, and the phone is told that there is none.
+    // If there is no number, the code is routed unchanged, and reports that to the phone.
     let directory = shared.directories.for_site(site);
     last.and_then(|last| callable(site, &directory, from, last)).unwrap_or(dialled)
 }
 
-/// A number as this extension dials it; `None` if it may not be called by itself.
+/// The number as this extension would dial it; `None` if it must not be dialled automatically.
 fn callable(site: &Site, directory: &Directory, from: &Caller, text: String) -> Option<String> {
     let number = Subscriber::without_context(text);
     let to = directory.resolve(site, &number);

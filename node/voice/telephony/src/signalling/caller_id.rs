@@ -1,9 +1,8 @@
-//! The caller's number and name: as requests state them, and as far ends are shown them.
+//! Caller ID: parsing it from requests, and presenting it to far ends.
 //!
-//! A trunk is trusted for the identity it asserts (P-Asserted-Identity, RFC 3325;
-//! Remote-Party-ID of older exchanges). For any other sender From is read, and it gives the
-//! number only of strangers. A caller who asks for privacy (RFC 3323) is shown to no phone.
-//! Requests to far ends are written anew, so hiding From is enough.
+//! A trunk's asserted identity is trusted (P-Asserted-Identity, RFC 3325; Remote-Party-ID on older PBXs). For any other
+//! sender From is read, and it supplies the number only for guests. A caller who requests privacy (RFC 3323) is not
+//! shown on any phone. Outgoing requests are built from scratch, so anonymising From is enough.
 
 use std::net::IpAddr;
 
@@ -21,16 +20,16 @@ pub struct ClaimedIdentity {
     pub number: String,
     /// Display name, may be empty.
     pub display: String,
-    /// The caller asks not to be shown.
+    /// The caller requests privacy.
     pub hidden: bool,
 }
 
 impl ClaimedIdentity {
-    /// The identity in From, which any sender can make up.
+    /// The identity in From, which any sender can forge.
     pub fn from_untrusted(headers: &Headers) -> Self {
         let from = headers.from();
         let anonymous = from.as_ref().is_some_and(is_anonymous);
-        // Older phones ask for privacy in Remote-Party-ID alone.
+        // Older phones request privacy only in Remote-Party-ID.
         let is_asked = calling_party(headers).as_ref().is_some_and(is_private);
         let hidden = anonymous || is_asked || asks_for_privacy(headers);
         let mut claim = Self::of(from.as_ref(), hidden);
@@ -74,9 +73,8 @@ impl ClaimedIdentity {
     }
 }
 
-/// True if the Privacy header asks for anything that concerns the caller (RFC 3323 §4.2, RFC
-/// 3325 §9.3). A caller who asks for only a part of it is hidden altogether, which reveals
-/// nothing by mistake. `history` does not concern the caller (RFC 7044 §10.1).
+/// Whether the Privacy header requests any caller privacy (RFC 3323 §4.2, RFC 3325 §9.3). A partial request hides the
+/// caller completely, to err on the safe side. `history` does not concern the caller (RFC 7044 §10.1).
 fn asks_for_privacy(headers: &Headers) -> bool {
     let values = headers.get_all(&HeaderName::Privacy);
     let words: Vec<_> = values
@@ -97,14 +95,14 @@ fn is_anonymous(address: &NameAddr) -> bool {
     user.eq_ignore_ascii_case(ANONYMOUS) || uri.host.eq_ignore_ascii_case(ANONYMOUS_HOST)
 }
 
-/// The caller as Remote-Party-ID names it.
+/// The calling party in Remote-Party-ID.
 fn calling_party(headers: &Headers) -> Option<NameAddr> {
     let parties = headers.list(&HeaderName::RemotePartyId);
     let mut parties = parties.into_iter().filter_map(NameAddr::parse);
     parties.find(is_calling_party)
 }
 
-/// True if Remote-Party-ID says that this party is not to be shown.
+/// Whether a Remote-Party-ID entry requests privacy.
 fn is_private(party: &NameAddr) -> bool {
     let privacy = party.param("privacy").flatten().map(plain_word);
     privacy.is_some_and(|word| !word.is_empty() && word != "off")
@@ -116,8 +114,7 @@ fn is_calling_party(address: &NameAddr) -> bool {
     party.is_none_or(|party| party == "calling")
 }
 
-/// The From header of a request to a far end that is shown this caller, at this host of ours or of
-/// a carrier.
+/// The From header that presents this caller ID, with our host or a carrier's.
 pub fn from_header(shown: &PresentedCallerId, host: &str) -> NameAddr {
     if shown.hidden {
         let mut from = NameAddr::new(Uri::sip(Some(ANONYMOUS), ANONYMOUS_HOST, None));
@@ -129,8 +126,8 @@ pub fn from_header(shown: &PresentedCallerId, host: &str) -> NameAddr {
     from
 }
 
-/// The same for a call out. A carrier that finds our `account` by From gets it there, also for a hidden
-/// caller; the number is in the headers of [`asserted_identity_headers`].
+/// The From header for an outbound call. A carrier that identifies us by From gets our `account` there, even for an
+/// anonymous caller; the number then goes in [`asserted_identity_headers`].
 pub fn outbound_from_header(shown: &PresentedCallerId, host: &str, account: Option<&str>) -> NameAddr {
     let mut from = from_header(shown, host);
     if let Some(account) = account {
@@ -139,8 +136,8 @@ pub fn outbound_from_header(shown: &PresentedCallerId, host: &str, account: Opti
     from
 }
 
-/// Tells a phone of the house with whom it is connected, at this address of ours. Some phones read
-/// P-Asserted-Identity, others Remote-Party-ID, which also says whether the phone has called that party.
+/// Connected party headers for an internal phone. Some phones read P-Asserted-Identity and others Remote-Party-ID,
+/// which also gives the call's direction.
 pub fn connected_party_headers(shown: &PresentedCallerId, ours: IpAddr, has_called: bool) -> Vec<(HeaderName, String)> {
     let party = from_header(shown, &format_host(ours));
     let side = if has_called { "called" } else { "calling" };
@@ -151,9 +148,8 @@ pub fn connected_party_headers(shown: &PresentedCallerId, ours: IpAddr, has_call
     ]
 }
 
-/// Further headers for a caller whose number is not in From: a hidden one, or one in whose place our
-/// `account` stands there. A trunk is given the number, that of a hidden caller for the other exchange
-/// alone (RFC 3325 §7); a phone is given nothing.
+/// Identity headers for a caller whose number is not in From, because the call is anonymous or From carries our
+/// `account`. Only a trunk gets them; an anonymous caller's number is marked as private (RFC 3325 §7).
 pub fn asserted_identity_headers(
     shown: &PresentedCallerId,
     role: &LegRole,
@@ -182,7 +178,7 @@ mod tests {
 
     use super::*;
 
-    /// The headers of a request with these lines.
+    /// Parses a request with these header lines.
     fn headers(lines: &str) -> Headers {
         let text = format!(
             "INVITE sip:1002@t SIP/2.0\r\nVia: SIP/2.0/UDP h;branch=z9hG4bKx\r\nCall-ID: c\r\n\

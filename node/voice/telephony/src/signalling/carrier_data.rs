@@ -125,7 +125,7 @@ mod tests {
 
     use super::*;
 
-    /// The values, in the order of their names.
+    /// The variables' values, sorted by variable name.
     fn values(lines: &str) -> String {
         let text = format!(
             "INVITE sip:1@t SIP/2.0\r\nVia: SIP/2.0/UDP h;branch=z9hG4bKx\r\nCall-ID: c\r\n\

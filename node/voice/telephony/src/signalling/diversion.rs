@@ -1,5 +1,4 @@
-//! Tells a far end who forwarded a call to it, with the headers that phones and carriers know:
-//! Diversion (RFC 5806) and History-Info (RFC 7044).
+//! Builds the Diversion (RFC 5806) and History-Info (RFC 7044) headers of a forwarded call.
 
 use strowger_dialplan::numbering;
 use strowger_model::call::{CallRow, ForwardReason, LegRole, LegRow};
@@ -9,8 +8,7 @@ use strowger_state::pbx::forward::DiversionEntry;
 
 use crate::Shared;
 
-/// The headers for a leg to `to`, at this host of ours or of a carrier. None for a party that the
-/// caller dialled.
+/// The headers for a leg to `to`, with our host or a carrier's. Empty if the call was not forwarded.
 pub fn headers(shared: &Shared, call: &CallRow, leg: &LegRow, to: &Uri, host: &str) -> Vec<(HeaderName, String)> {
     let diverted = {
         let state = shared.state.read();
@@ -33,7 +31,7 @@ fn written(diverted: &[DiversionEntry], to: &Uri, host: &str) -> Vec<(HeaderName
         return Vec::new();
     }
     let uri = |one: &DiversionEntry| Uri::sip(Some(&one.number), host, None);
-    // The last one comes first.
+    // Diversion lists the most recent entry first.
     let diversion = diverted.iter().rev();
     let diversion = diversion.map(|one| format!("<{}>;reason={};counter=1", uri(one), reason(one.why)));
     let diversion: Vec<String> = diversion.collect();
@@ -41,7 +39,7 @@ fn written(diverted: &[DiversionEntry], to: &Uri, host: &str) -> Vec<(HeaderName
     let mut history = Vec::new();
     let places = diverted.iter().map(uri).chain([to.clone()]);
     for (n, place) in places.enumerate() {
-        // Each place but the first was reached from the one before it.
+        // Each target after the first was reached from the previous one.
         history.push(match n.checked_sub(1).and_then(|before| diverted.get(before)) {
             None => format!("<{place}>;index={index}"),
             Some(before) => {

@@ -1,5 +1,4 @@
-//! INFO requests within a call: key presses of phones that send them this way, and messages
-//! that the two ends of a bridge send each other.
+//! In-dialog INFO requests: DTMF digits, and other content that is relayed between bridged legs.
 
 use strowger_media::Digit;
 use strowger_model::ids::LegId;
@@ -9,13 +8,13 @@ use tracing::debug;
 use crate::Shared;
 use crate::legs::dtmf::{self, DtmfPress};
 
-/// The type of a key press as we write it.
+/// The content type of the DTMF that we send.
 pub const KEY_TYPE: &str = "application/dtmf-relay";
-/// The length of a key press that names none, in ms.
+/// The duration of a digit whose INFO specifies none.
 const PRESS_MS: u32 = 160;
 
-/// Takes in an INFO of a leg. A key press is passed to the call, and unless it belongs to a code to the other
-/// end of the bridge, in the way that it knows. Any other content goes there as it is.
+/// Handles an INFO. A DTMF digit goes to the call actor and, unless it is part of a feature code, on to the bridged leg
+/// in that leg's DTMF mode. Any other content is relayed unchanged.
 pub fn on_info(shared: &Shared, leg: LegId, content_type: &str, body: bytes::Bytes) {
     let key = key_of_info(content_type, &body);
     if let Some(digit) = key.and_then(|key| Digit::from_char(key.as_char())) {
@@ -32,14 +31,14 @@ pub fn on_info(shared: &Shared, leg: LegId, content_type: &str, body: bytes::Byt
     }
 }
 
-/// The legs that a leg talks with.
+/// The legs that a leg is bridged to.
 pub fn peers(shared: &Shared, leg: LegId) -> Vec<LegId> {
     let peers = shared.with_call(leg, |_, call| {
-        // In a conference room keys are for nobody.
+        // DTMF is not relayed in a conference.
         if call.room().is_some() {
             return None;
         }
-        // A party that is asked about a transfer counts as well.
+        // Include the consulted party of an attended transfer.
         let peers = call.peers(leg).chain(call.consult_peer(leg));
         Some(peers.map(|peer| peer.id).collect())
     });
@@ -50,7 +49,7 @@ pub fn dtmf_body(press: DtmfPress) -> String {
     format!("Signal={}\r\nDuration={}\r\n", press.digit, press.ms)
 }
 
-/// A value of application/dtmf-relay.
+/// A field of an application/dtmf-relay body.
 fn field<'b>(body: &'b [u8], name: &str) -> Option<&'b str> {
     let text = std::str::from_utf8(body).ok()?;
     let mut lines = text.lines().filter_map(|line| line.split_once(['=', ':']));
@@ -58,8 +57,8 @@ fn field<'b>(body: &'b [u8], name: &str) -> Option<&'b str> {
     Some(value.trim())
 }
 
-/// The key named in an INFO, in either of the two forms that phones use: `Signal=5` in
-/// application/dtmf-relay, the key alone in application/dtmf.
+/// Parses the digit in an INFO, in either form that phones use: `Signal=5` in application/dtmf-relay, or the bare digit
+/// in application/dtmf.
 fn key_of_info(content_type: &str, body: &[u8]) -> Option<DtmfDigit> {
     let kind = content_type.split(';').next()?.trim();
     let key = if kind.eq_ignore_ascii_case(KEY_TYPE) {
@@ -69,7 +68,7 @@ fn key_of_info(content_type: &str, body: &[u8]) -> Option<DtmfDigit> {
     } else {
         return None;
     };
-    // Some phones write the event codes 10 to 15 for *, # and A to D.
+    // Some phones send the event codes 10 to 15 for *, # and A to D.
     if let Ok(event) = key.parse() {
         return DtmfDigit::parse(Digit::from_event(event)?.as_char());
     }

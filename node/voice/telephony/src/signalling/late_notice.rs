@@ -1,8 +1,8 @@
-//! The late-answer notice: an agent who answers when the caller is gone hears so before the leg
-//! is ended. The caller has left, or another agent of a ring-all answered first.
+//! The late-answer notice, played before hangup to an agent who answers after the caller has hung up, or after another
+//! agent won a ring-all.
 //!
-//! Invariants: only the end of that leg waits for the notice. The notice takes no longer than
-//! its recording, and never longer than 5 s. A leg that cannot hear it is ended at once.
+//! Invariants: only that leg's teardown waits for the notice. The wait is no longer than the prompt, and never longer
+//! than 5 s. A leg that cannot receive audio is ended immediately.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -26,16 +26,16 @@ use crate::legs::{accept_sdp, report_event};
 
 /// The notice is cut off after this time.
 const LONGEST: Duration = Duration::from_secs(5);
-/// If the end of the notice has not been reported this long after it was due, it never will be.
+/// Grace period for the engine to report the end of the notice.
 const SLACK: Duration = Duration::from_millis(200);
 
 #[derive(Default)]
 pub(crate) struct LateNotice {
     /// Its language; `None` if this leg gets no notice.
     pub language: Option<Language>,
-    /// Why we ended the leg, once we did.
+    /// Our hangup cause, once we have started to end the leg.
     pub ending: Option<Cause>,
-    /// It is being played, at most until then.
+    /// The playback deadline, while the notice is playing.
     until: Option<Instant>,
     /// Wakes the task that waits for the end of the notice.
     said: Arc<Notify>,
@@ -50,8 +50,8 @@ pub fn language(state: &State, call: &CallRow, role: &LegRole) -> Option<Languag
     Some(spec.treatment.language)
 }
 
-/// Called when a leg is to be ended. True if its far end has just answered and hears the notice
-/// first; then the leg ends by itself.
+/// Called before a leg is ended. Returns true if its far end has just answered and gets the notice first; the hangup
+/// then follows automatically.
 pub fn play_before_hangup(shared: &Arc<Shared>, leg: LegId, cause: Cause) -> bool {
     let known = shared.legs.with_entry(leg, |entry| {
         let again = entry.late_notice.ending.replace(cause).is_some();
@@ -62,24 +62,23 @@ pub fn play_before_hangup(shared: &Arc<Shared>, leg: LegId, cause: Cause) -> boo
     let Some((sip, heard)) = known.flatten() else {
         return false;
     };
-    // Only an answer that nobody has acknowledged yet can have crossed our ending.
+    // Only an unacknowledged answer can have crossed our hangup.
     if !may_be_told(shared, leg, cause) || sip.ack(None).is_err() {
         return false;
     }
-    // If the far end has not described its audio, the event with its answer is still on its way to
-    // `crossed`.
+    // Without remote SDP, the answer event has yet to reach `on_crossed_answer`, which plays the notice.
     !heard || tell(shared, leg, sip)
 }
 
-/// The far end answered a leg that we have ended already. The answer of a carrier is reported although nobody hears
-/// a notice there: it costs a minute.
+/// Handles an answer on a leg that we have already ended. A carrier's answer is reported even though it gets no notice,
+/// because it is billed as a minute.
 pub fn on_crossed_answer(shared: &Arc<Shared>, leg: LegId, sdp: Option<&str>) {
     let known = shared.legs.with_entry(leg, |entry| {
         let ending = entry.late_notice.ending.unwrap_or(Cause::NORMAL);
         let told = entry.late_notice.until.is_some();
         entry.sip.clone().map(|sip| (sip, ending, told))
     });
-    // The leg has ended for us; its SIP leg ends it by its own timer.
+    // The entry is gone; the SIP leg times out on its own.
     let Some((sip, ending, told)) = known.flatten() else {
         return;
     };
@@ -118,8 +117,8 @@ pub fn time_left(shared: &Shared, leg: LegId) -> Option<Duration> {
     Some(until.saturating_duration_since(Instant::now()))
 }
 
-/// True if the notice would be true, and this node may still signal for the call. An agent who
-/// answered at another of the same agent's phones gets no notice, nor one whose phone is called anew.
+/// Whether the notice is accurate, and this node may still signal for the call. An agent who answered on another of
+/// their own phones gets no notice, nor does one who is being redialled with auto-answer.
 fn may_be_told(shared: &Shared, leg: LegId, cause: Cause) -> bool {
     let quiet = shared.endpoint().is_none_or(|endpoint| endpoint.is_quiet());
     if quiet || !matches!(cause, Cause::NORMAL | Cause::ELSEWHERE) {
@@ -134,7 +133,7 @@ fn may_be_told(shared: &Shared, leg: LegId, cause: Cause) -> bool {
     is_late == Some(true)
 }
 
-/// Plays the notice and then ends the leg. False when it cannot be played.
+/// Plays the notice and then ends the leg. Returns false if it cannot be played.
 fn tell(shared: &Arc<Shared>, leg: LegId, sip: Leg) -> bool {
     let language = shared.legs.with_entry(leg, |entry| entry.late_notice.language);
     let Some(language) = language.flatten() else {
@@ -155,7 +154,7 @@ fn tell(shared: &Arc<Shared>, leg: LegId, sip: Leg) -> bool {
         return false;
     };
     let key = leg_key(leg);
-    // The leg may still hear what came before the answer.
+    // The leg may still be bridged for early media.
     let _ = shared.engine.unbridge(key);
     if let Err(why) = shared.engine.play(key, words, Repeat::Once, token) {
         debug!(%leg, %why, "cannot notify an agent who answered too late");
@@ -164,7 +163,6 @@ fn tell(shared: &Arc<Shared>, leg: LegId, sip: Leg) -> bool {
     }
     let shared = Arc::clone(shared);
     task::spawn(async move {
-        // If it takes too long, it is cut off.
         let _ = tokio::time::timeout(longest, said.notified()).await;
         let ending = shared.legs.with_entry(leg, |entry| {
             entry.late_notice.until = None;

@@ -1,7 +1,7 @@
-//! Events of SIP legs, on their way to the task that takes them in.
+//! The queue of SIP leg events.
 //!
-//! A SIP leg reports while it is locked, and so may not wait: the channel has no bound of its
-//! own. Instead the events of each leg are bounded, however slowly they are taken in.
+//! A SIP leg emits events while it is locked and must not block, so the channel is unbounded. Instead, the number of
+//! queued events is bounded per leg, however slow the consumer is.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -12,9 +12,8 @@ use strowger_sip::token::LegToken;
 
 use crate::Shared;
 
-/// Events of one leg that may wait. Beyond that, events that the far end can repeat at will
-/// (INFO, provisional responses) are dropped and counted. All others happen a handful of times
-/// in the life of a leg and are never dropped.
+/// Maximum queued events per leg. Beyond it, events that the far end can repeat at will (INFO, provisional responses)
+/// are dropped and counted. All others occur only a few times per leg, and are never dropped.
 const WAITING_MAX: usize = 128;
 
 pub struct QueuedLegEvent {
@@ -25,12 +24,11 @@ pub struct QueuedLegEvent {
     _place: Place,
 }
 
-/// A place among the waiting events of a leg, given back when the event is taken in.
+/// A slot in a leg's event queue, released when the event is consumed.
 struct Place(Arc<AtomicUsize>);
 
 impl Place {
-    /// A place among those counted by `waiting`. `None` when all are taken and the event may be
-    /// dropped.
+    /// Takes a slot from `queued`. `None` if the queue is full and the event may be dropped.
     fn of(waiting: &Arc<AtomicUsize>, event: &LegEvent) -> Option<Self> {
         let repeatable = matches!(
             event,

@@ -17,8 +17,8 @@ use crate::trunk::routing::{loose_route, outbound_proxy_of};
 /// SIP retransmits the request twice within this time.
 const TIMEOUT: Duration = Duration::from_millis(1_500);
 
-/// Asks all contacts of a phone, or all addresses of a trunk's host. The best of their answers; 408
-/// if none answers.
+/// Probes all contacts of a phone, or all addresses of a trunk's host. Returns the best status, or 408 if none
+/// responds.
 pub(crate) async fn probe_all(
     shared: &Arc<Shared>,
     targets: &[(IpAddr, LegTarget)],
@@ -42,7 +42,7 @@ pub(crate) async fn probe_all(
     while let Some(status) = asking.join_next().await {
         match status {
             Ok(Some(status)) if is_reachable(status) => {
-                // Of the other addresses it is noted whether they answer.
+                // Let the other probes finish, so that they record their address's health.
                 asking.detach_all();
                 return status;
             }
@@ -53,7 +53,7 @@ pub(crate) async fn probe_all(
     worst
 }
 
-/// Asks one far end. Returns the status of its answer; `None` if there was none in time.
+/// Probes one far end. Returns the response status; `None` on timeout.
 pub(crate) async fn probe_one(shared: &Arc<Shared>, uri: Uri, route: &[String], flow: Flow) -> Option<u16> {
     let endpoint = shared.endpoint()?;
     let to = format!("<{uri}>");

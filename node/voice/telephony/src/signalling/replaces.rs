@@ -1,9 +1,9 @@
-//! Finds the leg that a Replaces header names (RFC 3891), on whichever node it is.
+//! Finds the leg that a Replaces header refers to (RFC 3891), on any node.
 //!
-//! Our tag in a dialog names its leg under a keyed MAC, so nobody can guess one: a phone that names it
-//! has had that dialog, or was told of it. Whether it may have the other party is decided by `apply`.
+//! Our dialog tag encodes its leg under a keyed MAC, so it cannot be guessed: a phone that presents one was in that
+//! dialog, or was referred to it. `apply` decides whether the replacement is allowed.
 //!
-//! Lamps name a call that rings without its dialog ([`PICKUP_TAG`]).
+//! BLF notifications identify a ringing call without revealing its dialog ([`PICKUP_TAG`]).
 
 use strowger_model::call::join::OtherLeg;
 use strowger_model::call::{Caller, Cause, DesiredLegState, LegRow};
@@ -17,16 +17,16 @@ use crate::failover::checkpoint::Checkpoint;
 use crate::failover::peer_relay;
 use crate::limits;
 
-/// The header cannot be read (Q.850: invalid information element contents).
+/// The header cannot be parsed (Q.850: invalid information element contents).
 const MALFORMED: Cause = Cause { status: 400, q850: 100 };
 
-/// The leg that a lamp names. Only phones of the house have lamps.
+/// The leg in a BLF pickup. Only internal phones may use one.
 fn leg_of_lamp(dialog: &Replaces, from: &Caller) -> Option<LegId> {
     let phone = from.extension.as_ref();
     phone.and_then(|_| dialog.call_id.parse().ok())
 }
 
-/// The call of a leg that rings.
+/// The leg and its call, if the leg is ringing.
 fn leg_rung(shared: &Shared, leg: LegId) -> Option<OtherLeg> {
     let state = shared.state.read();
     let call = state.call_of_leg(leg)?;
@@ -35,35 +35,35 @@ fn leg_rung(shared: &Shared, leg: LegId) -> Option<OtherLeg> {
     Some(OtherLeg { call, leg })
 }
 
-/// The entry that made a leg, if this node has not applied it yet: another node has begun the call
-/// a moment ago.
+/// The index of the log entry that created a leg, if this node has not applied it yet because another node has only
+/// just started the call.
 fn ahead(shared: &Shared, leg: LegId) -> Option<u64> {
     let index = leg.index();
     (index > *shared.cluster.applied().borrow()).then_some(index)
 }
 
-/// The leg that a dialog names by our tag, whether or not it still stands.
+/// The leg token in our tag of a dialog, whether or not the dialog still exists.
 fn token_in(shared: &Shared, dialog: &Replaces) -> Option<LegToken> {
     let endpoint = shared.endpoint()?;
     let mut tags = [&dialog.to_tag, &dialog.from_tag].into_iter();
     tags.find_map(|tag| endpoint.token_key().from_tag(tag))
 }
 
-/// The entry that made the leg of a dialog, if this node has not applied it yet.
+/// The index of the log entry that created a dialog's leg, if this node has not applied it yet.
 pub fn unapplied_index(shared: &Shared, dialog: &Replaces) -> Option<u64> {
     let token = token_in(shared, dialog)?;
     ahead(shared, peer_relay::leg_of(token))
 }
 
-/// True if an INVITE names a dialog that we have or had, and wants the place of its party.
+/// Whether an INVITE's Replaces header refers to a current or former dialog of ours.
 pub fn targets_own_dialog(shared: &Shared, request: &Request) -> bool {
     let value = request.headers.get(&HeaderName::Replaces);
     let dialog = value.and_then(Replaces::parse);
     dialog.is_some_and(|dialog| token_in(shared, &dialog).is_some())
 }
 
-/// The same for the leg whose place the sender of an INVITE wants. A lamp's name for a leg has no
-/// MAC, so that it can name an entry that never comes.
+/// [`unapplied_index`] for the leg that an INVITE replaces. A BLF pickup has no MAC, so it may refer to an entry that
+/// will never exist.
 pub fn unapplied_target_index(shared: &Shared, request: &Request, from: &Caller) -> Option<u64> {
     let value = request.headers.get(&HeaderName::Replaces)?;
     let dialog = Replaces::parse(value).filter(|_| from.is_authenticated())?;
@@ -73,10 +73,10 @@ pub fn unapplied_target_index(shared: &Shared, request: &Request, from: &Caller)
     unapplied_index(shared, &dialog)
 }
 
-/// Waits until this node has applied an entry, or for a moment if there is no such entry.
+/// Waits until this node has applied an entry, with a short timeout in case it does not exist.
 pub async fn catch_up(shared: &Shared, index: u64) {
     let applied = shared.cluster.wait_applied(index);
-    // Without it, the leg is unknown and the request is refused.
+    // On timeout the leg is unknown, and the request is rejected.
     drop(tokio::time::timeout(limits::CATCH_UP, applied).await);
 }
 
@@ -84,7 +84,7 @@ pub async fn catch_up(shared: &Shared, index: u64) {
 pub fn find_leg(shared: &Shared, dialog: &Replaces) -> Option<OtherLeg> {
     let endpoint = shared.endpoint()?;
     let tokens = endpoint.token_key();
-    // Some phones write the tags as they see them, not as we do.
+    // Some phones swap the tags, giving them from their own point of view.
     let (to, from) = (&dialog.to_tag, &dialog.from_tag);
     let named = [(to, from), (from, to)].into_iter();
     let mut named = named.filter_map(|(ours, theirs)| Some((tokens.from_tag(ours)?, theirs)));
@@ -104,8 +104,8 @@ pub fn find_leg(shared: &Shared, dialog: &Replaces) -> Option<OtherLeg> {
     (is_named && is_peer).then_some(OtherLeg { call, leg })
 }
 
-/// The caller's leg of a call for which we have sent nothing but 100, so that its phone knows no tag of ours. A Call-ID
-/// alone proves nothing: this is for a REFER, where `apply` checks that both legs are those of one party.
+/// The caller's leg of a call for which we have sent only 100, so that the phone has no tag of ours. A Call-ID alone
+/// proves nothing, so this is only for REFER, where `apply` checks that both legs belong to the same party.
 pub fn leg_without_tag(shared: &Shared, dialog: &Replaces) -> Option<OtherLeg> {
     if !dialog.to_tag.is_empty() {
         return None;
@@ -119,7 +119,7 @@ pub fn leg_without_tag(shared: &Shared, dialog: &Replaces) -> Option<OtherLeg> {
     })
 }
 
-/// The leg whose place the sender of an INVITE wants, if it names one.
+/// The leg that an INVITE replaces, if it has a Replaces header.
 pub fn target_leg(shared: &Shared, request: &Request, from: &Caller) -> Result<Option<OtherLeg>, Cause> {
     let mut values = request.headers.get_all(&HeaderName::Replaces);
     let Some(value) = values.next() else {

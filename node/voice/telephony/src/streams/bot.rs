@@ -145,7 +145,7 @@ impl Session {
             Err(failure) => Some(failure),
         };
         if let Some((kind, reason)) = failure {
-            // These two may be the caller's doing.
+            // These two may be caused by the caller.
             if !matches!(kind, BotFailure::Idle | BotFailure::MaxDuration) {
                 self.stream.raise_alarm(&reason);
             }
@@ -212,7 +212,7 @@ impl Session {
         Ok(())
     }
 
-    /// Carries out a message. Returns an error for the bot that does not end the session.
+    /// Handles a message. Returns any non-fatal error to send to the bot.
     fn handle(&mut self, message: &[u8]) -> Result<Option<String>, Failure> {
         let input = match protocol::parse(message).map_err(|why| (BotFailure::InvalidMessage, why))? {
             Request::Media(audio) => {
@@ -263,7 +263,7 @@ impl Session {
     fn finish(&mut self, result: BotStatus) {
         if self.result.is_none() {
             self.result = Some(result);
-            // The caller may hang up during the bot's last words.
+            // The caller may hang up during the bot's final audio.
             self.report_data();
             self.playout.push(Input::Drain, Instant::now());
         }

@@ -24,7 +24,7 @@ pub(super) struct Connection {
     writer: Writer,
     timeout: Duration,
     received_at: Instant,
-    /// When a ping was sent after which nothing has come.
+    /// When the outstanding ping was sent.
     pinged_at: Option<Instant>,
 }
 

@@ -51,7 +51,7 @@ pub(super) async fn dial(stream: &Stream) -> Result<Socket, String> {
     socket.map_err(|body| with_quote(format!("HTTP {}", head.status), &String::from_utf8_lossy(&body)))
 }
 
-/// The response carries the socket, or the body of a refusal.
+/// The response carries the socket, or the body of a rejection.
 async fn handshake(
     spec: &StreamSpec,
     header: Option<(&str, &str)>,

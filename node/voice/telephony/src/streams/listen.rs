@@ -1,5 +1,5 @@
-//! Listen-only streams. They get the recorder's sources at the recorder's moments, so notice, opt-out, pause, hold and
-//! secure DTMF capture need no rules here. A failure never affects the call.
+//! Listen-only streams. They follow the recorder's sources and timing, so notice, opt-out, pause, hold and secure DTMF
+//! capture need no rules here. A failure never affects the call.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use super::connection::{Connection, Failure};
 use super::{Stream, runtime};
 use crate::{Shared, limits};
 
-/// The customer, and everybody else.
+/// The customer, and all other parties.
 const TRACKS: [&str; 2] = ["inbound", "outbound"];
 
 /// The running streams by recording and epoch, and by integration.
@@ -39,7 +39,7 @@ pub(crate) fn start_or_update(shared: &Arc<Shared>, tape: &RecordedLegs, channel
             runtime(shared).spawn(listener.run());
             tap
         });
-        // It fails only while the engine stops.
+        // This fails only if the engine is stopping.
         let _ = tap.lock().connect(&shared.engine, channels, Instant::now());
     }
 }

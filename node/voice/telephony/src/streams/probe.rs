@@ -1,4 +1,4 @@
-//! Probes the bots whose breakers are open, with sessions that have no caller. The leader does it.
+//! The leader probes bots whose circuit breakers are open, using sessions without a caller.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use crate::Shared;
 /// One frame of µ-law silence.
 const SILENCE: [u8; 160] = [0xFF; 160];
 const FRAME: Duration = Duration::from_millis(20);
-/// How long a bot without `first_audio_s` has to keep the session open, ms.
+/// How long a bot without `first_audio_s` has to keep the session open.
 const QUIET_MS: u64 = 2_000;
 const COMMIT: Duration = Duration::from_secs(5);
 
@@ -92,7 +92,7 @@ async fn keep_probing(shared: Arc<Shared>, bot: TenantKey<String>, trials: u32, 
     }
 }
 
-/// The probe's session, and whether the bot has to speak in it.
+/// The probe's session, and whether the bot must send audio in it.
 fn plan(shared: &Arc<Shared>, (tenant, name): &TenantKey<String>) -> Option<(Stream, bool)> {
     let state = shared.state.read();
     let spec = state.site(tenant)?.bots.get(name)?.clone();

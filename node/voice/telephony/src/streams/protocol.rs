@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 /// The largest WebSocket message: 98 s of audio.
 pub const MESSAGE_BYTES: usize = 1 << 20;
-/// The longest value, mark or destination: room for a summary.
+/// Maximum length of a value, mark or destination: enough for a call summary.
 pub const TEXT_BYTES: usize = 2_048;
 
 /// A message from a bot.
@@ -32,7 +32,7 @@ pub enum Request {
 /// Parses a message from a bot.
 ///
 /// # Errors
-/// What is wrong, without quoting the message, which may contain personal data.
+/// A description that does not quote the message, which may contain personal data.
 pub fn parse(message: &[u8]) -> Result<Request, String> {
     let message: Value = serde_json::from_slice(message).map_err(|why| format!("invalid JSON: {why}"))?;
     let text = |object: &str, key: &str, max: usize| {

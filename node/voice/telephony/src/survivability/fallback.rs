@@ -1,5 +1,5 @@
-//! Fallback addresses: this machine's own addresses, used towards a trunk once the service address on the carrier's
-//! network has gone to a successor.
+//! Fallback addresses: this host's own addresses, used towards a trunk once the service address on the carrier's
+//! network has failed over to another node.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -41,7 +41,7 @@ impl Shared {
         if endpoint.bound_for(address).is_some() {
             return Some(address);
         }
-        // Listed before it is bound, or `addresses::settle` would release it.
+        // Listed before it is bound, or `addresses::release_unheld` would release it.
         let anchor = self.primary_address(source);
         self.fallbacks.0.lock().insert(address, anchor);
         let _runtime = self.runtime.enter();

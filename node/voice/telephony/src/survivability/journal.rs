@@ -29,7 +29,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 pub(super) async fn run(shared: Arc<Shared>, log: Arc<LocalLog>) {
     let directory = shared.disk.dir().join(DIRECTORY);
     let found = directory.clone();
-    // Each CDR, with whether it is final. Those of an earlier process are.
+    // Each CDR, and whether it is final. Those left by an earlier process always are.
     let mut entries = spawn_blocking(move || read(&found)).await.unwrap_or_default();
     loop {
         for entry in log.cdrs() {
@@ -69,7 +69,7 @@ async fn commit(shared: &Shared, cdr: &CdrRow) -> bool {
     is_readable && shared.commands.propose(&command, PROPOSE).await == Ok(Reply::Done)
 }
 
-/// Until the commit, the replicated state knows nothing of the call, and cannot raise its alarm.
+/// The replicated state cannot raise the call's alarm before the CDR is committed, so it is raised locally.
 fn raise_alarm(shared: &Shared, cdr: &CdrRow) {
     if cdr.direction == Direction::Out {
         let what = format!("extension {} called {} while there was no quorum", cdr.from, cdr.to);

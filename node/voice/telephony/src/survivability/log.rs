@@ -1,4 +1,4 @@
-//! The private state machine of a node without quorum. Commands are applied at once, in memory.
+//! The private state machine of a node without quorum. Commands are applied immediately, in memory.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -43,7 +43,7 @@ struct Inner {
     seeded_at: Option<u64>,
 }
 
-/// The machine keeps its live state itself, so of all that it writes only CDRs are needed.
+/// Captures only CDRs, since the machine holds its live state in memory.
 #[derive(Default)]
 struct LocalRows {
     /// Sorted. Empty except while the machine loads it.
@@ -92,7 +92,7 @@ impl LocalLog {
         Arc::new(Self { state, wakes, changed: Notify::new(), is_seeded: AtomicBool::default(), node, inner })
     }
 
-    /// Copies the replicated state if it has advanced, unless that would forget a call.
+    /// Copies the replicated state if it has advanced, unless that would lose a call.
     pub fn seed(&self, replicated: &SharedState) {
         let inner = &mut *self.inner.lock();
         let replicated = replicated.read();
@@ -109,7 +109,7 @@ impl LocalLog {
         self.is_seeded.store(true, Ordering::Release);
     }
 
-    /// The uncommitted CDRs, each with whether it is final. That of a live call is what remains if this node dies.
+    /// The uncommitted CDRs, and whether each is final. A live call's CDR is provisional, in case this node crashes.
     pub fn cdrs(&self) -> Vec<(CdrRow, bool)> {
         let inner = self.inner.lock();
         let (state, lost) = (self.state.read(), (Disposition::NodeLost, Cause::NODE_LOST));
@@ -120,7 +120,7 @@ impl LocalLog {
         live.chain(inner.rows.ended.values().map(|cdr| (cdr.clone(), true))).collect()
     }
 
-    /// The CDR of this call is committed.
+    /// Drops a call's CDR once it is committed.
     pub fn forget(&self, call: CallId) {
         self.inner.lock().rows.ended.remove(&call);
     }

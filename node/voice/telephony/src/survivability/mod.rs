@@ -26,10 +26,10 @@ use crate::Shared;
 /// After this time without a lease, REGISTER is answered from memory. An election takes less.
 const OUTAGE: Duration = Duration::from_secs(3);
 
-/// The lifetime of such a registration, s. The phone's next refresh after the outage stores it.
+/// The expiry of such a registration. The phone's first refresh after the outage commits it.
 pub const REGISTRATION_S: u32 = 30;
 
-/// The part of a node that works without quorum.
+/// Handles emergency calls and registrations while this node has no quorum.
 pub struct Survivability {
     local: Arc<Shared>,
     log: Arc<LocalLog>,
@@ -55,7 +55,7 @@ impl Survivability {
         self.lease_lost_at.lock().is_some_and(|at| at.elapsed() >= OUTAGE)
     }
 
-    /// True once the private state was needed. Takes no lock, because the SIP endpoint asks while it sends.
+    /// True once the private state has been seeded. Lock-free, because the SIP endpoint calls it while sending.
     pub(crate) fn is_seeded(&self) -> bool {
         self.log.is_seeded.load(Ordering::Acquire)
     }
@@ -71,19 +71,19 @@ impl Survivability {
 }
 
 impl Shared {
-    /// The part that works without quorum; `None` in that part itself.
+    /// `None` on the node-local instance itself.
     pub fn survivability(&self) -> Option<&Survivability> {
         self.survivor.get()
     }
 
-    /// Telephony on the private state, brought up to date. `None` if there is no emergency route.
+    /// The node-local instance, with its private state brought up to date. `None` if there is no emergency route.
     pub(crate) fn local_instance(&self) -> Option<&Arc<Self>> {
         let survivor = self.survivability().filter(|_| self.state.read().has_emergency_route())?;
         survivor.log.seed(&self.state);
         Some(&survivor.local)
     }
 
-    /// The telephony that carries a leg: this one, or that on the private state.
+    /// The instance that carries a leg: this one, or the node-local one.
     pub(crate) fn instance_for(self: &Arc<Self>, leg: LegId) -> &Arc<Self> {
         let survivor = self.survivability().filter(|_| leg.index() >= LOCAL_INDEX);
         survivor.map_or(self, |survivor| &survivor.local)

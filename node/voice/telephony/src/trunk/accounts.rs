@@ -1,4 +1,4 @@
-//! Tells apart the inbound calls of several accounts at one carrier, which all come from the same addresses.
+//! Distinguishes the inbound calls of several accounts at one carrier, which all come from the same addresses.
 
 use std::cmp::Reverse;
 
@@ -9,7 +9,7 @@ use strowger_sip::message::{HeaderName, NameAddr, Request, Uri};
 /// A shorter number is not taken as the base of a DID range.
 const BASE_DIGITS_MIN: usize = 6;
 
-/// The trunk whose account a request names best; the first one if it names none.
+/// The trunk whose account best matches a request; the first one if none matches.
 pub(super) fn best_match<'s>(
     site: &Site,
     request: &Request,

@@ -1,9 +1,8 @@
-//! Calls to and from a carrier: the account whose password answers its challenges, the way its calls
-//! are recognised, and how numbers and addresses are written there.
+//! Carrier calls: account credentials, identification of inbound calls, and each carrier's number and address formats.
 //!
-//! A registration names a service address and a user part that nobody can guess. A call to that
-//! user comes from the carrier, whatever its source address; so does a call from an address of the
-//! registrar. The registration itself is kept by [`super::registration`].
+//! A trunk registers a service address with an unguessable user part. A call to that user comes from the carrier,
+//! whatever its source address, and so does a call from one of the registrar's addresses. [`super::registration`]
+//! maintains the registration itself.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -25,12 +24,12 @@ use crate::legs::flows_to;
 use crate::limits;
 use crate::security::internal_phones;
 
-/// The user part of the address that is registered for a trunk.
+/// The user part of a trunk's registered Contact.
 pub fn contact_user(shared: &Shared, tenant: &TenantId, trunk: &TrunkName) -> String {
     shared.vault.derive_name(&format!("line {tenant} {trunk}"))
 }
 
-/// The caller as the carrier of a trunk is told: the number has the form of those that are called there.
+/// The caller ID in the number format of a trunk's carrier.
 pub fn trunk_caller_id(shared: &Shared, trunk: &TenantKey<TrunkName>, shown: PresentedCallerId) -> PresentedCallerId {
     let state = shared.state.read();
     let site = state.site(&trunk.0);
@@ -43,8 +42,8 @@ pub fn trunk_caller_id(shared: &Shared, trunk: &TenantKey<TrunkName>, shown: Pre
     }
 }
 
-/// Name and password for the challenges of a trunk's carrier, and the realms that get an answer.
-/// `None` for a trunk without an account.
+/// The digest credentials for a trunk's carrier, and the realms that they may be used for. `None` for a trunk without
+/// an account.
 pub fn credentials(shared: &Shared, trunk: &TenantKey<TrunkName>) -> Option<Credentials> {
     let (user, realms) = {
         let state = shared.state.read();
@@ -66,8 +65,8 @@ pub fn credentials(shared: &Shared, trunk: &TenantKey<TrunkName>) -> Option<Cred
     Some(Credentials { user, password, realms })
 }
 
-/// Lets a leg over this trunk answer the challenges of its carrier, and reach its other servers. Legs that we call
-/// can do so from the beginning.
+/// Lets a leg on this trunk answer its carrier's challenges, and reach its other servers. Outgoing legs are configured
+/// at creation.
 pub fn configure_leg(shared: &Shared, trunk: Option<&TenantKey<TrunkName>>, sip: &Leg) {
     if let Some(credentials) = trunk.and_then(|trunk| credentials(shared, trunk)) {
         sip.authenticate_as(credentials);
@@ -77,8 +76,8 @@ pub fn configure_leg(shared: &Shared, trunk: Option<&TenantKey<TrunkName>>, sip:
     }
 }
 
-/// The trunk over which a request comes: the one whose registered address it is for, else the best
-/// one with its source address, unless a phone of the house is there.
+/// Identifies a request's trunk: by its registered Contact, or else the best match by source address, unless the sender
+/// is an internal phone.
 pub fn identify_trunk<'s>(
     shared: &Shared,
     site: &'s Site,
@@ -107,7 +106,7 @@ pub fn identify_trunk<'s>(
     line.or_else(by_address).map(|(name, _)| name)
 }
 
-/// True for an address that the trunk names in `sources`.
+/// Whether an address is in the trunk's `sources`.
 pub fn is_source(trunk: &TrunkSpec, source: IpAddr) -> bool {
     let mut sources = trunk.sources.iter();
     sources.any(|network| network.contains(&source))
@@ -119,15 +118,15 @@ fn is_line(shared: &Shared, site: &Site, trunk: &TrunkName, user: &str) -> bool 
     blake3::hash(line.as_bytes()) == blake3::hash(user.as_bytes())
 }
 
-/// The dialled number of an INVITE. A carrier that calls the address we registered, or our account,
-/// names the number elsewhere: in P-Called-Party-ID (RFC 7315 §4.2), or in To. If it names none, as
-/// Asterisk does that dials an account, the call is for the number of the account.
+/// The dialled number of an INVITE. A carrier that calls our registered Contact or our account puts the number in
+/// P-Called-Party-ID (RFC 7315 §4.2) or To. If it gives none, as when Asterisk dials an account, the call is for the
+/// account's number.
 pub fn dialled_number(shared: &Shared, site: &Arc<Site>, request: &Request) -> Option<Subscriber> {
     let is_contact = |trunk: &TrunkName, user: &str| is_line(shared, site, trunk, user);
     called(&shared.directories.for_site(site), site, request, is_contact)
 }
 
-/// The same; `is_contact` knows the user that we registered for a trunk.
+/// Implements [`dialled_number`]. `is_contact` recognises a trunk's registered Contact user.
 fn called(
     directory: &Directory,
     site: &Site,
@@ -149,15 +148,14 @@ fn called(
     let named = called.into_iter().chain(request.headers.to());
     let mut named = named.filter_map(|named| Subscriber::from_uri(&named.uri));
     let other = named.find(|named| !is_ours(name, trunk, &named.text));
-    // Phones may dial the digits of an account too, and mean a number outside.
+    // A phone may dial the account's digits too, meaning an external number.
     if other.is_none() && !numbering::is_number(&own.text) {
         return number_of(directory, site, trunk);
     }
     other.or(Some(own))
 }
 
-/// The number of our account, for calls that name none: the account itself, unless the site has only the
-/// number that the trunk always shows.
+/// The number for calls that give none: the account's user, unless the site defines only the trunk's fixed caller ID.
 fn number_of(directory: &Directory, site: &Site, trunk: &TrunkSpec) -> Option<Subscriber> {
     let account = &trunk.account.as_ref()?.user;
     let shown = match &trunk.caller_id {
@@ -173,9 +171,8 @@ fn number_of(directory: &Directory, site: &Site, trunk: &TrunkSpec) -> Option<Su
     known.or_else(|| Some(written(account)))
 }
 
-/// Orders servers with weights for a call out. Each call draws anew, but not over a trunk that
-/// registers: its registrar may know us at one of its servers only. Every node comes to the same
-/// result.
+/// The seed for ordering weighted SRV targets, identical on every node. It varies per call, except on a registered
+/// trunk, whose registration may be known to only one of the carrier's servers.
 pub fn draw(shared: &Shared, trunk: Option<&TenantKey<TrunkName>>, call: CallId) -> u64 {
     let registers = |trunk: &&TenantKey<TrunkName>| {
         let state = shared.state.read();
@@ -183,19 +180,19 @@ pub fn draw(shared: &Shared, trunk: Option<&TenantKey<TrunkName>>, call: CallId)
         let spec = site.and_then(|site| site.trunks.get(&trunk.1));
         spec.is_some_and(|spec| spec.registrar().is_some())
     };
-    // The site's own weights are drawn by the number itself.
+    // Inverted, because the call id itself seeds the site's own destination weights.
     trunk.filter(registers).map_or(!call.0, |trunk| registration_srv_seed(shared, trunk))
 }
 
-/// The same for a trunk that registers.
+/// The fixed SRV seed of a registered trunk.
 pub fn registration_srv_seed(shared: &Shared, (tenant, trunk): &TenantKey<TrunkName>) -> u64 {
     let line = blake3::hash(contact_user(shared, tenant, trunk).as_bytes());
     let [a, b, c, d, e, f, g, h, ..] = *line.as_bytes();
     u64::from_be_bytes([a, b, c, d, e, f, g, h])
 }
 
-/// The paths to the proxy that a registrar has named, unless they are in the clear and those `before` are
-/// not: then the call goes to the server where we registered over TLS, which knows that proxy.
+/// The flows to the registrar's Service-Route proxy, unless they would downgrade `current` from TLS. The call then goes
+/// to the server that we registered with, which knows that proxy.
 fn as_secure(before: Vec<Flow>, named: Vec<Flow>) -> Vec<Flow> {
     let are_secure = |flows: &[Flow]| flows.iter().all(|flow| flow.protocol.is_secure());
     if !before.is_empty() && are_secure(&before) && !are_secure(&named) {
@@ -204,31 +201,30 @@ fn as_secure(before: Vec<Flow>, named: Vec<Flow>) -> Vec<Flow> {
     named
 }
 
-/// An INVITE on its way out, as far as it depends on the carrier.
+/// The carrier-dependent parts of an outgoing INVITE.
 pub struct InviteRoute {
     pub uri: Uri,
-    /// The paths it can take, the best first. Only to a host name there are several.
+    /// Candidate flows, best first. Only a host name yields several.
     pub flows: Vec<Flow>,
     /// Route values, the nearest proxy first.
     pub route: Vec<String>,
-    /// The host in the caller's address.
+    /// The host part of From.
     pub host: String,
-    /// Our account, if it stands in From in the place of the caller's number.
+    /// Our account, if it replaces the caller's number in From.
     pub account: Option<String>,
-    /// Answers the far end's challenges.
+    /// Credentials for the far end's challenges.
     pub credentials: Option<Credentials>,
 }
 
 impl InviteRoute {
-    /// The way of a call for a far end without wishes, which knows us by `address`.
+    /// The default route to a far end to which we advertise `address`.
     pub fn new(uri: Uri, flows: Vec<Flow>, route: &[String], address: IpAddr) -> Self {
         Self { uri, flows, route: route.to_vec(), host: format_host(address), account: None, credentials: None }
     }
 
-    /// The same as the carrier of a trunk wants it: the number in its form, and if we register
-    /// there, the server that knows us, our address as it is registered, the carrier's domain in
-    /// the caller's address, and the proxies that the registrar has named. `from` and `draw` select the paths to
-    /// an outbound proxy.
+    /// Adapts the route to a trunk's carrier: its number format and, if we register there, the server that holds the
+    /// registration, our registered address, the carrier's domain in From, and the Service-Route. `from` and `seed`
+    /// select the flows to an outbound proxy.
     pub fn via_trunk(mut self, shared: &Shared, trunk: &TenantKey<TrunkName>, from: IpAddr, draw: u64) -> Self {
         let proxy = routing::outbound_proxy_of(shared, trunk);
         if let Some(proxy) = &proxy {
@@ -263,7 +259,7 @@ impl InviteRoute {
             };
             (calls_registrar, registration, state.registration_address(trunk))
         };
-        // The site may send calls elsewhere than to the registrar, and then knows the way.
+        // The Service-Route applies only if the site sends calls to the registrar's host.
         let first = registration.route.first().filter(|_| calls_registrar);
         let first = first.and_then(|route| NameAddr::parse(route));
         if let Some((proxy, first)) = proxy.as_ref().zip(first.as_ref()) {
@@ -287,8 +283,8 @@ impl InviteRoute {
         self
     }
 
-    /// Leaves out addresses that did not take the call, and those for which this turn of their host
-    /// has no time. If no other is left, one of them gets it once more.
+    /// Removes addresses that have already failed, and any beyond the per-destination limit. If none is left, one is
+    /// retried.
     pub fn exclude_tried(&mut self, tried: &[SocketAddr]) {
         let last = self.flows.first().copied();
         self.flows.retain(|flow| !tried.contains(&flow.remote));
@@ -309,7 +305,7 @@ mod tests {
 
     use super::*;
 
-    /// A site with the number 030555010, and a registered trunk that has these lines.
+    /// A site with the number 030555010, and a registered trunk with these extra settings.
     fn site(trunk: &str) -> Site {
         let text = format!(
             "[cluster]\nservice_addresses = [\"192.0.2.1\"]\n[tenant]\nname = \"t\"\n\
@@ -324,7 +320,7 @@ mod tests {
         read.expect("valid").site
     }
 
-    /// An INVITE to a user, with another one in To.
+    /// An INVITE with `user` in the Request-URI and `to` in To.
     fn invite(user: &str, to: &str) -> Request {
         let text = format!(
             "INVITE sip:{user}@192.0.2.1 SIP/2.0\r\nVia: SIP/2.0/UDP h;branch=z9hG4bKx\r\n\
@@ -342,7 +338,7 @@ mod tests {
         let number = "user = \"4930555010\"\n";
         let name = "user = \"co1\"\ncaller_id = \"fixed:+4930555010\"\n";
         let other = "user = \"4930555019\"\ncaller_id = \"fixed:+4930555010\"\n";
-        // The trunk, the users in the Request-URI and in To, and the number as the site writes it.
+        // The trunk, the users in the Request-URI and in To, and the number in the site's format.
         for (trunk, user, to, wanted) in [
             (number, "wgx4", "wgx4", "030555010"),
             (number, "wgx4", "4930555010", "030555010"),

@@ -1,11 +1,8 @@
-//! DNS.
+//! DNS cache for trunk hosts. Names are resolved in advance, so that no call waits for a DNS server.
 //!
-//! Addresses of the hosts that trunks name: looked up ahead and kept, so that no call waits for a
-//! name server.
-//!
-//! Each node asks for itself. The state machine knows hosts only by the names in the site. The order
-//! in which addresses are tried follows from the records and the call alone, so that all nodes have
-//! the same one. Only an address that has not answered a node comes last there for a while.
+//! Each node resolves independently; the state machine knows hosts only by their names in the site. The order in which
+//! addresses are tried depends only on the records and the call, so it is the same on all nodes, except that a node
+//! temporarily demotes an address that did not respond to it.
 
 mod resolver;
 
@@ -34,37 +31,36 @@ use self::resolver::{DnsAnswer, Servers};
 use crate::Shared;
 use crate::network::dual_stack::IpFamilies;
 
-/// Records are used for as long as they say, but never for less or more than this.
+/// Record TTLs are clamped to this range.
 const AGE_MIN: Duration = Duration::from_secs(5);
 const AGE_MAX: Duration = Duration::from_secs(300);
-/// Pause before a host is looked up again about which name servers said nothing, or not everything.
+/// Delay after a failed or partial lookup.
 const AGAIN: Duration = Duration::from_secs(5);
-/// How often it is checked which hosts are named.
+/// Interval for refreshing the set of hosts.
 const LOOK: Duration = Duration::from_secs(5);
-/// Hosts looked up at a time.
 const AT_ONCE: usize = 64;
-/// How long one look-up may take. It can be several questions, each of them repeated.
+/// Timeout for one lookup, which may involve several queries with retries.
 const PATIENCE: Duration = Duration::from_secs(20);
-/// Failures in a row after which operators are told: at once when the host has no known address, and
-/// after a minute or more when the last known ones are still used.
+/// Consecutive failures that raise an alarm: promptly if the host has no known address, and after a minute or more
+/// while stale addresses are still in use.
 const FAILURES_TOLD: u32 = 2;
 const FAILURES_TOLD_LATE: u32 = 12;
 
-/// How long an address is tried last that has not answered; twice as long each further time.
+/// How long an unresponsive address is tried last. Doubles with each further failure.
 const REST: Duration = Duration::from_secs(60);
 const REST_MAX: Duration = Duration::from_secs(600);
 
-/// A host as URIs name it: what has to be looked up.
+/// The parts of a URI that determine its DNS lookup.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Host {
-    /// In small letters.
+    /// Lowercase.
     name: String,
     port: Option<u16>,
     protocol: Option<Protocol>,
 }
 
 impl Host {
-    /// The host in a URI; `None` if that has an address.
+    /// `None` if the URI has an IP address.
     fn of(uri: &Uri) -> Option<Self> {
         uri.socket_address().is_none().then(|| Self {
             name: uri.host.to_ascii_lowercase(),
@@ -74,7 +70,7 @@ impl Host {
     }
 }
 
-/// The protocol that a URI asks for, of those over which we can call.
+/// The transport that a URI specifies, if we can call over it.
 pub fn protocol_of(uri: &Uri) -> Option<Protocol> {
     Protocol::from_uri(uri).filter(|one| !one.is_websocket())
 }
@@ -85,7 +81,7 @@ pub struct ResolvedAddress {
     pub address: SocketAddr,
 }
 
-/// An address that has not answered.
+/// The backoff state of an unresponsive address.
 #[derive(Clone, Copy, Debug)]
 struct Rest {
     until: Instant,
@@ -101,8 +97,8 @@ pub struct DnsCache {
 }
 
 impl DnsCache {
-    /// The addresses of the host in a URI that are reached, in the order in which they are tried. `draw`
-    /// orders servers with weights.
+    /// The addresses of a URI's host in the reachable IP families, in the order in which to try them. `seed` orders
+    /// weighted servers.
     pub fn remotes(&self, uri: &Uri, reached: IpFamilies, draw: u64) -> Vec<ResolvedAddress> {
         let Some(host) = Host::of(uri) else {
             let protocol = protocol_of(uri).unwrap_or(Protocol::Udp);
@@ -121,20 +117,20 @@ impl DnsCache {
         remotes.collect()
     }
 
-    /// True while an address is tried last because it has not answered.
+    /// Whether an address is tried last because it did not respond.
     fn rests(&self, address: SocketAddr) -> bool {
         let resting = self.resting.lock();
         let rest = resting.get(&address);
         rest.is_some_and(|rest| rest.until > Instant::now())
     }
 
-    /// Puts the path to this server first, unless the server has not answered.
+    /// Moves the flow to this server to the front, unless it is demoted.
     pub fn prefer(&self, server: Option<SocketAddr>, flows: &mut [Flow]) {
         let server = server.filter(|server| !self.rests(*server));
         flows.sort_by_key(|flow| Some(flow.remote) != server);
     }
 
-    /// The addresses of the host in a URI.
+    /// The IP addresses of a URI's host.
     pub fn addresses(&self, uri: &Uri) -> Vec<IpAddr> {
         if let Some(address) = uri.socket_address() {
             return vec![address.ip()];
@@ -146,7 +142,7 @@ impl DnsCache {
         addresses.map(|address| address.ip()).collect()
     }
 
-    /// The protocol over which the host in a URI is called.
+    /// The transport for calls to a URI's host.
     pub fn protocol(&self, uri: &Uri) -> Protocol {
         let known = self.known.read();
         let servers = Host::of(uri).and_then(|host| known.get(&host));
@@ -154,7 +150,7 @@ impl DnsCache {
         protocol.or(protocol_of(uri)).unwrap_or(Protocol::Udp)
     }
 
-    /// An address has not answered: others of its host come first for a while.
+    /// Temporarily demotes an address behind the other addresses of its host.
     pub fn mark_unresponsive(&self, address: SocketAddr) {
         let is_known = {
             let known = self.known.read();
@@ -178,8 +174,7 @@ impl DnsCache {
         self.resting.lock().remove(&address);
     }
 
-    /// The addresses at which the host in a URI can be called now, as people read them: those of its name, or the one
-    /// that stands there.
+    /// The currently usable addresses of a URI's host, resolved or literal, formatted for display.
     pub fn display_addresses(&self, uri: &str, reached: IpFamilies) -> Vec<String> {
         let all = Uri::parse(uri).map(|uri| self.remotes(&uri, reached, 0));
         let all = all.into_iter();
@@ -190,7 +185,7 @@ impl DnsCache {
         all.flatten().map(shown).collect()
     }
 
-    /// Takes in the result of a look-up.
+    /// Stores the result of a lookup.
     fn found(&self, host: &Host, servers: Servers) {
         let mut known = self.known.write();
         if known.get(host) != Some(&servers) {
@@ -218,16 +213,15 @@ pub fn domains(trunk: &TrunkSpec) -> impl Iterator<Item = Uri> {
 }
 
 struct LookUps {
-    /// A trunk that names it.
+    /// A trunk that uses the host.
     trunk: TrunkName,
-    /// When it is looked up next; `None` while that is under way.
+    /// When the next lookup is due; `None` while one is in flight.
     due: Option<Instant>,
-    /// Look-ups in a row that found nothing.
+    /// Consecutive failed lookups.
     failures: u32,
 }
 
-/// Looks up the hosts of all trunks, for ever. Asks these name servers, or those of this machine if
-/// none are given.
+/// Resolves the hosts of all trunks, using these DNS servers or else the system's. Never returns.
 pub async fn run(shared: Arc<Shared>, wakes: WakeHub, servers: Vec<SocketAddr>) {
     let mut site = wakes.site();
     let mut look_ups: BTreeMap<Host, LookUps> = BTreeMap::new();
@@ -262,7 +256,7 @@ pub async fn run(shared: Arc<Shared>, wakes: WakeHub, servers: Vec<SocketAddr>) 
     }
 }
 
-/// Takes in which hosts are named now.
+/// Updates the set of hosts to resolve.
 fn follow(shared: &Shared, look_ups: &mut BTreeMap<Host, LookUps>) {
     let named = named(&shared.state.read());
     look_ups.retain(|host, _| {
@@ -283,8 +277,7 @@ fn follow(shared: &Shared, look_ups: &mut BTreeMap<Host, LookUps>) {
     }
 }
 
-/// The hosts whose addresses are not written in the sites, each with a trunk that names it: as
-/// registrar or destination, or because its registrar sends calls there.
+/// The host names to resolve, each with a trunk that uses it as its registrar, a destination or its Service-Route.
 fn named(state: &State) -> BTreeMap<Host, TrunkName> {
     let sites = state.sites.values();
     let trunks = sites.flat_map(|row| &row.site.trunks);
@@ -300,7 +293,7 @@ fn named(state: &State) -> BTreeMap<Host, TrunkName> {
 }
 
 async fn ask(servers: Arc<[SocketAddr]>, host: Host, before: Option<Servers>) -> (Host, Result<DnsAnswer, String>) {
-    // Made anew each time, so that changes of this machine's settings are followed.
+    // Rebuilt for each lookup, to pick up changes to the system's DNS configuration.
     let resolver = task::spawn_blocking(move || resolver::resolver(&servers)).await;
     let resolver = resolver.unwrap_or_else(|why| Err(why.to_string()));
     let found = match resolver {
@@ -314,7 +307,7 @@ async fn ask(servers: Arc<[SocketAddr]>, host: Host, before: Option<Servers>) ->
     (host, found)
 }
 
-/// Refuses a host that none of our service addresses can call.
+/// Rejects an answer that has no address in the IP family of a service address.
 fn callable(found: DnsAnswer, reached: IpFamilies) -> Result<DnsAnswer, String> {
     let addresses = found.servers.ordered_addresses(0);
     if addresses.iter().any(|address| reached.contains(address.ip())) {
@@ -324,10 +317,10 @@ fn callable(found: DnsAnswer, reached: IpFamilies) -> Result<DnsAnswer, String> 
     Err(format!("the host has only {family} addresses, but no service address is in that family"))
 }
 
-/// Takes in the result of a look-up. Without one the last known addresses stay.
+/// Applies the result of a lookup. On failure, the last known addresses are kept.
 fn note(shared: &Shared, look_ups: &mut BTreeMap<Host, LookUps>, host: &Host, found: Result<DnsAnswer, String>) {
     let Some(own) = look_ups.get_mut(host) else {
-        // The site does not name it any more.
+        // The host was removed from the site.
         return;
     };
     let pause = match found.and_then(|found| callable(found, shared.families())) {
@@ -347,7 +340,7 @@ fn note(shared: &Shared, look_ups: &mut BTreeMap<Host, LookUps>, host: &Host, fo
     own.due = Some(Instant::now() + pause);
 }
 
-/// Tells operators that a name cannot be found.
+/// Raises an alarm once a host has failed to resolve often enough.
 fn tell(conditions: &NodeAlarms, host: &Host, own: &LookUps, (is_known, why): (bool, &str)) {
     let (name, trunk) = (&host.name, &own.trunk);
     let mut what = format!("cannot resolve host {name} of trunk {trunk}: {why}");

@@ -1,12 +1,12 @@
-//! Calls whose answer nobody acknowledges. Over UDP anybody can forge the address by which a trunk is known, but a
-//! forger never gets our answer: no ACK follows.
+//! Inbound trunk calls whose 200 is never acknowledged. Over UDP a trunk's source address can be spoofed, but the
+//! spoofer never receives our response, so no ACK follows.
 //!
-//! Which of a trunk's calls are forged is not known before, so nothing is refused for it. After a few answers without
-//! ACK, calls that lack theirs leave most of the trunk's channels to others
-//! ([`AckProof::Doubted`]), and an alarm tells of them: the way between the carrier and us may be broken as well.
+//! Spoofed calls cannot be identified in advance, so none are rejected for it. After a few missing ACKs, unacknowledged
+//! calls may use only a small share of the trunk's channels ([`AckProof::Suspect`]), and an alarm is raised, since the
+//! path to the carrier may also be broken.
 //!
-//! A node has only so many places for calls without ACK. When they run short, the answer that has waited longest is
-//! given up, as a TCP stack does with half-open connections (RFC 4987 §3.4): a carrier needs its place for a round trip.
+//! A node has a limited number of slots for unacknowledged calls. When they run low, the oldest is evicted, as a TCP
+//! stack does with half-open connections (RFC 4987 §3.4): a real carrier needs its slot for only one round trip.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
@@ -27,23 +27,21 @@ use super::carrier;
 use crate::Shared;
 use crate::audio::allowed_hosts::{FarEnd, ReturnRoutability};
 
-/// So many answers without ACK within [`WITHIN_MS`] are no chance.
+/// This many missing ACKs within [`WINDOW_MS`] are not random packet loss.
 const ANSWERS_MIN: usize = 3;
-/// See [`ANSWERS_MIN`].
 const WITHIN_MS: u64 = 60_000;
-/// The alarm ends this long after the last of them, ms.
+/// The alarm clears this long after the last missing ACK.
 const STANDS_MS: u64 = 600_000;
 
-/// While calls over a trunk are doubted and places run short, an answer waits at least this long for its ACK: a round trip
-/// to another continent.
+/// Minimum wait for an ACK before eviction on a suspect trunk: an intercontinental round trip.
 const ROUND_TRIP: Duration = Duration::from_millis(200);
 
-/// The answers of this node to calls over each trunk, and which of them had no ACK.
+/// Tracks this node's answers and missing ACKs per trunk.
 #[derive(Default)]
 pub struct MissingAckMonitor {
-    /// When the last few answers without ACK were given up.
+    /// The times of the most recent ACK timeouts.
     lost: Mutex<BTreeMap<TenantKey<TrunkName>, Vec<TimeMs>>>,
-    /// The answers that may still wait for their ACK, oldest first.
+    /// The answers that may still be awaiting their ACK, oldest first.
     answers: Mutex<BTreeMap<TenantKey<TrunkName>, VecDeque<Answer>>>,
 }
 
@@ -53,7 +51,7 @@ struct Answer {
     sent_at: Instant,
 }
 
-/// Removes the oldest answer if it is at least so old, and returns its leg.
+/// Removes the oldest answer if it has reached `age`, and returns its leg.
 fn take_oldest(answers: &mut VecDeque<Answer>, age: Duration, now: Instant) -> Option<LegId> {
     let oldest = answers.pop_front_if(|answer| now.duration_since(answer.sent_at) >= age);
     oldest.map(|answer| answer.leg)
@@ -68,12 +66,12 @@ impl MissingAckMonitor {
     pub(crate) fn on_answered(&self, trunk: &TenantKey<TrunkName>, leg: LegId, now: Instant) {
         let mut all = self.answers.lock();
         let answers = all.entry(trunk.clone()).or_default();
-        // These legs have their ACK, or have ended for want of it.
+        // These legs have either been acknowledged or timed out.
         while take_oldest(answers, ACK_HURRIED, now).is_some() {}
         answers.push_back(Answer { leg, sent_at: now });
     }
 
-    /// An answer to a call over this trunk has had no ACK.
+    /// Records an ACK timeout on this trunk.
     fn note(&self, conditions: &NodeAlarms, trunk: TenantKey<TrunkName>, now: TimeMs) {
         let mut all = self.lost.lock();
         let name = trunk.1.clone();
@@ -90,7 +88,7 @@ impl MissingAckMonitor {
         }
     }
 
-    /// True if several answers to calls over this trunk have lately had no ACK.
+    /// Whether this trunk has had several ACK timeouts recently.
     fn doubts(&self, trunk: &TenantKey<TrunkName>, now: TimeMs) -> bool {
         let all = self.lost.lock();
         all.get(trunk).is_some_and(|lately| are_many(lately, now))
@@ -107,7 +105,7 @@ impl MissingAckMonitor {
     }
 }
 
-/// Whether the ACK has to prove that a caller is there, who has been found to be `from` by an INVITE on this path.
+/// Whether a caller identified as `from` on this flow must confirm its address with an ACK.
 pub fn required_ack_proof(shared: &Shared, site: &Site, from: &Caller, flow: &Flow) -> AckProof {
     let source = flow.remote.ip();
     let is_by_address = from.is_authenticated() && FarEnd::for_caller(site, from, source).may_be_spoofed();
@@ -120,8 +118,8 @@ pub fn required_ack_proof(shared: &Shared, site: &Site, from: &Caller, flow: &Fl
     if trunk.as_ref().is_some_and(doubts) { AckProof::Doubted } else { AckProof::Awaited }
 }
 
-/// The places for calls over a trunk run short, and another call comes: ends the one that has waited longest for its ACK.
-/// Only one ends, so that the others wait as long as the rate of new calls allows.
+/// Evicts the call that has waited longest for its ACK, when a new call arrives and the trunk's slots are running low.
+/// Only one is evicted, so that the others wait as long as the arrival rate allows.
 pub(crate) fn evict_oldest(shared: &Shared, trunk: &TenantKey<TrunkName>) {
     let patience =
         if shared.unacknowledged.doubts(trunk, wall()) { ROUND_TRIP } else { Duration::from_millis(ACK_LATE_MS) };
@@ -134,7 +132,7 @@ pub(crate) fn evict_oldest(shared: &Shared, trunk: &TenantKey<TrunkName>) {
     }
 }
 
-/// Our answer to a caller has had no ACK. One to a change of the session says nothing about the caller.
+/// Handles an ACK timeout for the initial 200. One for a re-INVITE says nothing about the caller, and is ignored.
 pub(crate) fn on_answer_ack_timeout(shared: &Shared, leg: LegId) {
     let contact = shared.legs.with_entry(leg, |entry| entry.far.contact);
     if contact == Some(ReturnRoutability::Answered)
@@ -174,7 +172,7 @@ mod tests {
             unacknowledged.note(&conditions, trunk("carrier"), start.plus(after_ms));
             unacknowledged.doubts(&trunk("carrier"), start.plus(after_ms))
         };
-        // A packet is lost now and then.
+        // Occasional packet loss.
         assert_eq!([0, 50_000, 100_000].map(lost), [false; 3]);
         assert!(conditions.list().is_empty());
         assert!(lost(105_000));

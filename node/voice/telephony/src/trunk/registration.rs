@@ -1,9 +1,8 @@
-//! Registration at a carrier: the SIP side of the trunk actor.
+//! Outbound registration with a carrier: the SIP side of the trunk actor.
 //!
-//! The state names a service address for each trunk that registers; its holder registers that
-//! address. After a takeover the new holder goes on at once with the same contact and Call-ID and
-//! higher numbers, so the carrier sees one contact all the time. Results are proposed when they
-//! change.
+//! The state assigns a service address to each registering trunk, and its holder registers that address. After a
+//! failover the new holder continues immediately with the same Contact and Call-ID and a higher CSeq, so the carrier
+//! sees a single contact throughout. Results are proposed when they change.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -34,20 +33,18 @@ use crate::network::nat;
 const RETRY: Duration = Duration::from_secs(1);
 /// The poll interval while an address is being bound or resolved.
 const BIND_POLL: Duration = Duration::from_millis(20);
-/// How often it is checked whether this node has a lease again. After the death of a leader it is
-/// without one for a moment, and its registrations are due then.
+/// Poll interval for regaining the lease. A leader failure suspends it briefly, just when registrations are due.
 const LEASE_POLL: Duration = Duration::from_millis(100);
-/// How long a REGISTER may stay without a response. SIP repeats it four times within that.
+/// Response timeout for a REGISTER, which is retransmitted four times within it.
 const TIMEOUT: Duration = Duration::from_secs(8);
-/// The same if the registrar has another address.
+/// The shorter timeout if the registrar has another address.
 const TIMEOUT_WITH_FALLBACK: Duration = Duration::from_secs(4);
-/// How long to wait for the address of a host name.
+/// How long to wait for a host name to resolve.
 const NAME_KNOWN: Duration = Duration::from_secs(2);
 const PROPOSE: Duration = Duration::from_secs(2);
-/// Beginning of the year 2026, in seconds since 1970. Numbers of requests count from here.
+/// The start of 2026 in seconds since 1970. CSeq values count from here.
 const YEAR_2026: u64 = 1_767_225_600;
-/// By how much these numbers rise when an address gets another holder: more than one node sends
-/// within a second.
+/// The CSeq jump when an address changes holder: more than a node sends in a second.
 const NUMBERS_PER_EPOCH: u64 = 16;
 
 /// The last CSeq of each trunk. It outlives the actor, so that a restart within a second does not repeat one.
@@ -100,11 +97,11 @@ struct Line {
     shared: Arc<Shared>,
     plan: Registration,
     registrar: Option<Uri>,
-    /// The registrar's last known addresses. A host that has left the site is not looked up any more.
+    /// The registrar's last known flows, kept because a host that was removed from the site is no longer resolved.
     last: Mutex<Vec<Flow>>,
-    /// Those that did not take the request that is due.
+    /// The addresses that have failed for the current request.
     tried: Mutex<Vec<SocketAddr>>,
-    /// The server that accepted our registration last, here or at the node that kept it before.
+    /// The server that last accepted our registration, on this node or the previous holder.
     server: Mutex<Option<SocketAddr>>,
     number: Arc<AtomicU32>,
 }
@@ -146,7 +143,7 @@ impl Line {
         }
     }
 
-    /// Registers until the task is aborted, or until the contact is removed after `leave`.
+    /// Registers until the task is aborted, or until the contact is removed after `unregister`.
     async fn register(&self, settings: &Settings, leave: &CancellationToken) {
         let Some(registrar) = self.registrar.clone() else {
             return;
@@ -174,11 +171,11 @@ impl Line {
                 }
             }
             if !self.shared.can_register() {
-                // Nothing would be sent, so that the silence would prove nothing.
+                // Nothing would be sent, so a timeout would prove nothing.
                 tokio::time::sleep(LEASE_POLL).await;
                 continue;
             }
-            // A registrar's name may have been found only now, or lead to another network.
+            // The registrar's name may have only just resolved, or moved to another network.
             registrant.set_contact(self.contact(settings, &registrar).await);
             if let Some(request) = registrant.next_request(Instant::now(), self.next_number()) {
                 let response = self.exchange(request, settings.proxy.as_ref()).await;
@@ -194,7 +191,7 @@ impl Line {
                     registrant.fail_over();
                     continue;
                 }
-                // After a challenge, the answer goes to the same address.
+                // The retry after a challenge goes to the same address.
                 if !matches!(status, 401 | 407 | 423) {
                     self.tried.lock().clear();
                 }
@@ -206,7 +203,7 @@ impl Line {
         info!(trunk = %self.plan.trunk.1, "trunk unregistered");
     }
 
-    /// The password left the exchange with its trunk, and an earlier site came back without it.
+    /// Reports a missing password: it was deleted with its trunk, and a rollback restored the trunk without it.
     async fn lacks_password(&self) {
         let registration = RegistrationState {
             is_failing: true,
@@ -218,8 +215,7 @@ impl Line {
         }
     }
 
-    /// Our address as the registrar reaches it. One whose own address nobody knows yet is taken to be
-    /// outside.
+    /// Our Contact as the registrar reaches it. An unresolved registrar is assumed to be external.
     async fn contact(&self, settings: &Settings, registrar: &Uri) -> Uri {
         let shared = &self.shared;
         let hop = settings.proxy.as_ref().unwrap_or(registrar);
@@ -238,7 +234,7 @@ impl Line {
         let user = carrier::contact_user(shared, tenant, name);
         let mut contact = Uri::from_address(Some(&user), ours);
         if registrar.scheme == Scheme::Sips {
-            // It means TLS, and both sides have to write it (RFC 3261 §8.1.1.8).
+            // `sips` implies TLS, and the Contact must use it too (RFC 3261 §8.1.1.8).
             contact.scheme = Scheme::Sips;
             return contact;
         }
@@ -273,7 +269,7 @@ impl Line {
         Registrant::new(account, is_up.then(|| now + lasts), now)
     }
 
-    /// A number that is higher than those of all earlier requests, also of other nodes.
+    /// A CSeq above that of every earlier request, including those of other nodes.
     fn next_number(&self) -> u32 {
         let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH);
         let seconds = since_1970.map_or(0, |time| time.as_secs());
@@ -286,8 +282,7 @@ impl Line {
         next
     }
 
-    /// The paths to the registrar's addresses, the best first. A host that a site has just named is
-    /// still being looked up.
+    /// The flows to the registrar, best first. Waits briefly, since a newly configured host may still be resolving.
     async fn flows(&self, registrar: &Uri) -> Vec<Flow> {
         let until = Instant::now() + NAME_KNOWN;
         let draw = carrier::registration_srv_seed(&self.shared, &self.plan.trunk);
@@ -309,13 +304,13 @@ impl Line {
         }
     }
 
-    /// True if the registrar has an address that is still to be tried after others have failed.
+    /// Whether the registrar has an untried address after a failure.
     fn has_other_address(&self) -> bool {
         let (last, tried) = (self.last.lock(), self.tried.lock());
         !tried.is_empty() && last.iter().any(|flow| !tried.contains(&flow.remote))
     }
 
-    /// Sends a REGISTER to the next address that was not tried. Without a response, says why.
+    /// Sends a REGISTER to the next untried address. The error says why there was no response.
     async fn exchange(&self, mut request: Request, proxy: Option<&Uri>) -> Result<(Response, Flow), String> {
         let shared = &self.shared;
         if let Some(proxy) = proxy {
@@ -353,12 +348,11 @@ impl Line {
             .ok_or_else(|| error.unwrap_or_else(|| format!("no response from {}", flow.remote)))
     }
 
-    /// Proposes how the registration stands, if the state does not say so already. False when it
-    /// has to be proposed again.
+    /// Proposes the registration status if it differs from the committed one. Returns false if that must be retried.
     async fn tell(&self, registration: &RegistrationState) -> bool {
         let shared = &self.shared;
         if registration.answer.is_empty() {
-            // The registrar has said nothing final yet. What the state says still holds.
+            // No final response yet, so the committed status still holds.
             return true;
         }
         let known = {
@@ -389,7 +383,7 @@ impl Line {
         };
         let (tenant, trunk) = self.plan.trunk.clone();
         let (answer, address) = (&registration.answer, self.plan.address);
-        // An earlier registration may still last while the registrar refuses to renew it.
+        // An earlier registration may still be valid while the registrar rejects refreshes.
         if registration.is_registered && !registration.is_failing {
             info!(%trunk, answer, %address, "trunk registered");
         } else {

@@ -1,8 +1,8 @@
-//! Alarms about calls that are rejected although nothing is down: a phone requires SRTP, a certificate is invalid, or a
-//! carrier calls from an unlisted address. Rejections by a carrier are passed to its trunk actor.
+//! Raises alarms for calls that are rejected although nothing is down: a phone requires SRTP, a certificate is invalid,
+//! or a carrier calls from an unlisted address. Rejections by a carrier are passed to its trunk actor.
 //!
-//! Each node tells what it has seen itself. An alarm ends when its cause does, and at the latest
-//! [`limits::REFUSALS_STAND_MS`] after the last refused call.
+//! Each node reports its own observations. An alarm clears with its cause, and at the latest
+//! [`limits::REJECTION_ALARM_TTL_MS`] after the last rejected call.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -31,13 +31,13 @@ use crate::audio::srtp_policy::is_encrypted_only;
 use crate::limits;
 use crate::registrar::bindings;
 
-/// How often alarms are compared with the state.
+/// Interval for reconciling the alarms with the state.
 const LOOK: Duration = Duration::from_secs(5);
 
-/// The alarm about strangers names the latest address, but changes no more often than this.
+/// The guest limit alarm shows the latest source address, but is updated at most this often.
 const RENAMED_MS: u64 = 30_000;
 
-/// Alarms about single phones at once. A node may report only some alarms, and others matter more.
+/// Maximum concurrent per-phone alarms. A node's alarm count is limited, and other alarms matter more.
 const PHONES_TOLD: usize = 8;
 
 #[derive(Default)]
@@ -45,27 +45,25 @@ pub struct Rejections(Mutex<Noted>);
 
 #[derive(Default)]
 struct Noted {
-    /// The stranger who had too many calls last, and when.
+    /// The last guest source to hit the concurrent call limit, and when.
     stranger: Option<(IpAddr, TimeMs)>,
-    /// Servers of trunks that have not proved over TLS who they are, and when that was last.
+    /// Trunk servers that failed certificate verification, with the time of the last failure.
     unproved: BTreeMap<Server, TimeMs>,
-    /// Phones that insist on encrypted sound where their line has none.
+    /// Phones that require SRTP although their extension does not use it.
     phones: BTreeMap<Phone, Strict>,
 }
 
-/// A phone that insists on encrypted sound.
+/// A phone that requires SRTP.
 struct Strict {
-    /// When a call failed last for that reason.
+    /// When a call last failed for that reason.
     at: TimeMs,
-    /// The calls that fail. If those from the phone do, others may still come through.
+    /// The direction that fails. A phone that cannot make calls may still receive them.
     way: Way,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Way {
-    /// To the phone.
     To,
-    /// From the phone.
     From,
 }
 
@@ -76,10 +74,10 @@ fn name_of(((_, extension), host): &Phone) -> String {
     format!("{extension} at {host}")
 }
 
-/// A trunk, and the address of one of its servers; `None` stands for the far end when it connects to us.
+/// A trunk and the address of one of its servers; `None` for the peer's inbound connections.
 type Server = (TrunkName, Option<IpAddr>);
 
-/// Each server has an alarm of its own: where only some are wrong, one for all would come and go.
+/// Each server has its own alarm, because a shared one would flap if only some servers fail.
 fn key_of((trunk, address): &Server) -> String {
     match address {
         Some(address) => format!("{trunk} at {address}"),
@@ -88,7 +86,7 @@ fn key_of((trunk, address): &Server) -> String {
 }
 
 impl Rejections {
-    /// A stranger was refused a call to a public number because of too many others.
+    /// Raises the alarm for a guest source that hit its concurrent call limit.
     fn crowded(&self, conditions: &NodeAlarms, source: IpAddr, now: TimeMs) {
         let mut noted = self.0.lock();
         let last = noted.stranger.map(|(_, at)| at);
@@ -105,7 +103,7 @@ impl Rejections {
         conditions.warning(code::CALLER_UNNAMED, "", what, next);
     }
 
-    /// A server of a trunk has shown a certificate that is not accepted, or its far end none.
+    /// Raises the alarm for a rejected server certificate, or a missing client certificate.
     pub(crate) fn on_certificate_rejected(
         &self,
         conditions: &NodeAlarms,
@@ -126,7 +124,7 @@ impl Rejections {
         }
     }
 
-    /// A phone has refused sound in the clear, or has called and offered no other than encrypted sound.
+    /// Raises the alarm for a phone that rejected plain RTP, or offered only SRTP.
     fn clear_refused(&self, conditions: &NodeAlarms, (phone, way): (Phone, Way), now: TimeMs) {
         let mut noted = self.0.lock();
         if noted.phones.len() >= PHONES_TOLD && !noted.phones.contains_key(&phone) {
@@ -145,10 +143,10 @@ impl Rejections {
         noted.phones.insert(phone, Strict { at: now, way });
     }
 
-    /// A phone rings or has answered, or calls with sound in the clear.
+    /// Clears the alarm for a phone that rang, answered, or called with plain RTP.
     fn phone_takes(&self, conditions: &NodeAlarms, phone: &Phone, way: Way) {
         let mut noted = self.0.lock();
-        // Some phones take calls in the clear, and make none.
+        // Some phones accept plain RTP on incoming calls, but never offer it.
         let strict = noted.phones.get(phone);
         if strict.is_some_and(|strict| strict.way == way) {
             noted.phones.remove(phone);
@@ -192,7 +190,7 @@ impl Rejections {
     }
 }
 
-/// The registered phone that is called on a leg. Those in browsers are left out: their sound is always encrypted.
+/// The registered phone that a leg calls. Browsers are excluded, since their media is always encrypted.
 fn phone_at(state: &State, call: &CallRow, leg: LegId) -> Option<Phone> {
     let flow = call.leg(leg)?.target.as_ref()?.flow.as_ref()?;
     let is_browser = matches!(flow.transport, Transport::Ws | Transport::Wss);
@@ -200,14 +198,14 @@ fn phone_at(state: &State, call: &CallRow, leg: LegId) -> Option<Phone> {
     Some((phone, flow.remote.ip().to_canonical()))
 }
 
-/// True while the site wants no encrypted sound with this extension.
+/// Whether SRTP is off for this extension.
 fn has_no_encryption(state: &State, (tenant, extension): &TenantKey<Extension>) -> bool {
     let site = state.site(tenant);
     let spec = site.and_then(|site| site.extensions.get(extension));
     spec.is_some_and(|spec| spec.secure == EncryptionPolicy::Off)
 }
 
-/// True while the phone of this extension at this host is offered sound in the clear alone.
+/// Whether this phone is offered only plain RTP.
 fn is_offered_clear(state: &State, (phone, host): &Phone) -> bool {
     let site = state.site(&phone.0);
     let spec = site.and_then(|site| site.extensions.get(&phone.1));
@@ -218,8 +216,8 @@ fn is_offered_clear(state: &State, (phone, host): &Phone) -> bool {
     })
 }
 
-/// Tells operators of a phone that has refused our offer of sound in the clear. False if the far end of the leg is
-/// no registered phone.
+/// Raises an alarm for a phone that rejected our plain RTP offer. Returns false if the far end is not a registered
+/// phone.
 pub fn report_srtp_required(shared: &Shared, leg: LegId) -> bool {
     let found = shared.with_call(leg, |state, call| Some((phone_at(state, call, leg)?, state.meta.now)));
     let Some((phone, now)) = found else {
@@ -231,8 +229,8 @@ pub fn report_srtp_required(shared: &Shared, leg: LegId) -> bool {
     true
 }
 
-/// Notes the sound that a caller offers, and why the call is refused, if it is. Operators are told of a phone that
-/// offers encrypted sound alone where its line has none.
+/// Records a caller's offer and any rejection cause. Raises an alarm for a phone that offers only SRTP although its
+/// extension does not use it.
 pub fn on_offer(
     shared: &Shared,
     (tenant, from, source): (&TenantId, &Caller, IpAddr),
@@ -249,12 +247,12 @@ pub fn on_offer(
             refusals.clear_refused(conditions, (phone, Way::From), now);
         }
         (false, None) => refusals.phone_takes(conditions, &phone, Way::From),
-        // An emergency call goes through in any way, and a refusal may have another reason.
+        // An emergency call is accepted regardless, and a rejection may have another cause.
         (true, None) | (_, Some(_)) => {}
     }
 }
 
-/// Notes what a carrier answers to a call of ours, and that a phone takes one after all.
+/// Passes a carrier's response to its trunk actor, and clears the SRTP alarm of a phone that accepts a call.
 pub fn on_leg_event(shared: &Shared, leg: LegId, event: &LegEvent) {
     let refusal = match event {
         LegEvent::Failed { reason, .. } if reason == UNDELIVERED => Some("the TCP or TLS connection failed".to_owned()),
@@ -277,7 +275,7 @@ pub fn on_leg_event(shared: &Shared, leg: LegId, event: &LegEvent) {
     if let Some(phone) = phone.filter(|_| refusal.is_none()) {
         refusals.phone_takes(&shared.conditions, &phone, Way::To);
     }
-    // The breaker judges the rejections of automatic calls, since it can tell a bad number from an outage.
+    // The circuit breaker handles rejections of automatic calls, since it can tell a bad number from an outage.
     if let Some(trunk) = trunk.filter(|_| refusal.is_none() || !responses::is_automatic(shared, id)) {
         let rejected = |response: String| Hint::CallRejected(id, response.trim_end().to_owned());
         shared.send_hint(ActorId::Trunk(trunk), refusal.map_or(Hint::CallAccepted, rejected));

@@ -1,7 +1,7 @@
-//! Notices that calls come from a carrier to which this machine has no route. The node is up and holds its addresses,
-//! but none of its answers leaves, so every caller gives up.
+//! Detects inbound calls from a carrier to which this host has no return route. The node is up and holds its addresses,
+//! but its responses are never sent, so every call times out.
 //!
-//! Only hosts from which a call over a trunk has come are checked, so that a stranger cannot raise the alarm.
+//! Only hosts that have sent a trunk call are checked, so that a guest cannot raise the alarm.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -18,7 +18,7 @@ use strowger_sip::transport::Flow;
 use crate::Shared;
 
 const EVERY: Duration = Duration::from_secs(2);
-/// Routes that are checked at a time. Further ones are checked after a later call.
+/// Maximum routes pending a check. Others are checked after a later call.
 const ROUTES_MAX: usize = 64;
 /// Any port will do: nothing is sent.
 const PORT: u16 = 5_060;
@@ -31,7 +31,7 @@ struct Route {
 }
 
 impl Route {
-    /// The reason why the kernel has no such route. `None` if it has, or if the address has left this machine.
+    /// The kernel's error for this route. `None` if the route exists, or the source address has left this host.
     fn fault(self) -> Option<io::Error> {
         let socket = UdpSocket::bind((self.from, 0)).ok()?;
         socket.connect((self.to, PORT)).err()
@@ -42,12 +42,12 @@ impl Route {
     }
 }
 
-/// The routes that calls have needed lately, and those that are missing.
+/// The routes that recent calls needed, and those found to be missing.
 #[derive(Default)]
 pub struct RouteMonitor(Mutex<BTreeSet<Route>>, tokio::sync::Notify);
 
 impl RouteMonitor {
-    /// A call has come by this flow. Only those over trunks count.
+    /// Queues a check of the return route for a trunk call.
     pub(crate) fn record_call(&self, caller: &Caller, flow: &Flow) {
         if caller.trunk.is_none() {
             return;

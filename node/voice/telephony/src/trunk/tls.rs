@@ -1,8 +1,8 @@
-//! TLS between this node and carriers and other exchanges: where it may connect, how a server there proves who it
-//! is, and which far ends have to do so when they connect to us. Also which web pages may be phones.
+//! TLS with carriers and other PBXs: which servers we connect to, how they are verified, and which peers must present a
+//! client certificate. Also the origins allowed for browser phones.
 //!
-//! Phones connect to us. Nobody else is called over TLS but the far ends of trunks, because their names are
-//! in the site: a certificate proves a name.
+//! Phones always connect to us. Only trunk peers are called over TLS, because the site has their host names, against
+//! which certificates are verified.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -26,18 +26,18 @@ use super::dns::hosts;
 use crate::Shared;
 use crate::security::auth;
 
-/// The certificate shown to carriers that ask for one; `None` = none is shown.
+/// The client certificate presented to carriers that request one, if any.
 pub type TrunkClientCert = Option<Arc<dyn ResolvesClientCert>>;
 
-/// The trunk whose far end is at an address, and the host that its certificate has to be for.
+/// The trunk at an address, and the host name that its certificate must match.
 struct Beyond {
     trunk: TrunkName,
     host: String,
     authorities: Option<String>,
 }
 
-/// The addresses and host names under which phones know the exchange, separated by spaces: those that the
-/// certificate for SIP has to name. Phones may still have the first domain as their server.
+/// The space-separated addresses and host names that the SIP certificate must cover. Phones may still use the site's
+/// original domain as their server.
 pub fn certificate_names(state: &State) -> String {
     let sites = state.sites.values().map(|row| &row.site);
     let names = sites.flat_map(|site| {
@@ -51,7 +51,7 @@ pub fn certificate_names(state: &State) -> String {
     Vec::from_iter(names).join(" ")
 }
 
-/// The server to which this node may connect over TLS at this address.
+/// The TLS settings for connecting to the trunk server at this address, if there is one.
 pub fn server_at(shared: &Shared, remote: SocketAddr) -> Option<TlsServer> {
     let beyond = beyond(shared, &shared.state.read(), remote.ip())?;
     let (roots, known) = trusted(beyond.authorities.as_deref());
@@ -59,8 +59,8 @@ pub fn server_at(shared: &Shared, remote: SocketAddr) -> Option<TlsServer> {
     server.inspect_err(|why| warn!(trunk = %beyond.trunk, why, "cannot set up TLS to the carrier")).ok()
 }
 
-/// The authorities that vouch for the far end of a trunk, and certificates that need nobody who does. `own` are
-/// those that the site names.
+/// The trust roots for a trunk's peer, and its pinned certificates, which need no issuer. `ca_certs` are those
+/// configured in the site.
 fn trusted(own: Option<&str>) -> (RootCertStore, Vec<CertificateDer<'static>>) {
     let own = own.map(parse_ca_certificates);
     let known = own.and_then(Result::ok).unwrap_or_default();
@@ -74,7 +74,7 @@ fn trusted(own: Option<&str>) -> (RootCertStore, Vec<CertificateDer<'static>>) {
     (roots, known)
 }
 
-/// The far ends at this address that have to show a certificate when they connect to us: those of trunks that say so.
+/// The trunk peers at this address that must present a client certificate.
 pub fn clients_at(shared: &Shared, remote: SocketAddr) -> Vec<TlsClient> {
     let address = remote.ip().to_canonical();
     let is_there = |uri: &Uri| shared.names.addresses(uri).contains(&address);
@@ -104,12 +104,12 @@ pub fn clients_at(shared: &Shared, remote: SocketAddr) -> Vec<TlsClient> {
     clients.collect()
 }
 
-/// The name by which the transport knows the far end of a trunk that has proved itself.
+/// The name under which the transport records a verified trunk peer.
 fn client_name(site: &Site, trunk: &TrunkName) -> String {
     format!("{trunk} of {}", site.tenant)
 }
 
-/// The names (DER) in these certificates: of those whom they are for, and of those who have signed them.
+/// The DER-encoded subject and issuer names of these certificates.
 fn names_in(certificates: &[CertificateDer<'_>]) -> Vec<Vec<u8>> {
     let read = certificates.iter().map(|one| X509Certificate::from_der(one));
     let names = read.flatten().flat_map(|(_, one)| {
@@ -119,8 +119,8 @@ fn names_in(certificates: &[CertificateDer<'_>]) -> Vec<Vec<u8>> {
     names.collect()
 }
 
-/// True if a call may come over this trunk by this way: the far end has shown its certificate on the connection, or
-/// need not. Those in the clear are refused elsewhere, with better words.
+/// Whether a trunk's client certificate requirement, if any, is met on this flow. Unencrypted flows pass here, and are
+/// rejected elsewhere with a clearer reason.
 pub fn is_peer_verified(shared: &Shared, (site, trunk): (&Site, &TrunkName), flow: &Flow) -> bool {
     let spec = site.trunks.get(trunk);
     let Some(spec) = spec.filter(|spec| spec.shows_certificate) else {
@@ -149,20 +149,20 @@ pub fn is_peer_verified(shared: &Shared, (site, trunk): (&Site, &TrunkName), flo
     false
 }
 
-/// The URIs of a trunk that are called over TLS. The registrar may have named a proxy.
+/// A trunk's TLS URIs, including any Service-Route `proxy`.
 fn secure_hosts(spec: &TrunkSpec, proxy: Option<Uri>) -> impl Iterator<Item = Uri> {
     let all = hosts(spec).chain(proxy);
     all.filter(|uri| Protocol::from_uri(uri) == Some(Protocol::Tls))
 }
 
-/// The proxy that the registrar of a trunk has named.
+/// The first proxy in a trunk's Service-Route.
 fn proxy_of(state: &State, trunk: &TenantKey<TrunkName>) -> Option<Uri> {
     let registration = state.trunks.get(trunk)?.registration.as_ref()?;
     let proxy = NameAddr::parse(registration.route.first()?)?;
     Some(proxy.uri)
 }
 
-/// Raises or ends the alarm about the certificate of a trunk's far end.
+/// Raises or clears the certificate alarm for a trunk's peer.
 pub fn on_tls_handshake(shared: &Shared, remote: SocketAddr, outcome: Result<(), String>) {
     let Some(beyond) = beyond(shared, &shared.state.read(), remote.ip()) else {
         return;
@@ -194,8 +194,8 @@ fn beyond(shared: &Shared, state: &State, address: IpAddr) -> Option<Beyond> {
     })
 }
 
-/// The host that is called over TLS at an address: the one that is found there, or the first one of a
-/// trunk whose calls come from there.
+/// The TLS host name for an address: the one that resolves to it or, if the address is in the trunk's `sources`, the
+/// trunk's first.
 fn host_at(spec: &TrunkSpec, proxy: Option<Uri>, is_there: impl Fn(&Uri) -> bool, address: IpAddr) -> Option<String> {
     let secure = || secure_hosts(spec, proxy.clone());
     let found = secure().find(is_there);
@@ -204,8 +204,7 @@ fn host_at(spec: &TrunkSpec, proxy: Option<Uri>, is_there: impl Fn(&Uri) -> bool
     host.map(|uri| uri.host)
 }
 
-/// True if browsers may be phones on pages of this origin: those of the exchange, and of hosts that a site
-/// names.
+/// Whether browser phones may connect from this origin: one of our own hosts, or one that a site lists.
 pub fn allows_origin(shared: &Shared, origin: &str) -> bool {
     let Some(host) = host_of_origin(origin) else {
         return false;
@@ -287,7 +286,7 @@ mod tests {
         assert_eq!(host("sbc.example", [192, 0, 2, 1]).as_deref(), Some("sbc.example"));
         let edge = host("edge.example", [192, 0, 2, 2]);
         assert_eq!(edge.as_deref(), Some("edge.example"));
-        // Its calls come from there, and a connection is to be made anew.
+        // Reconnecting to an address in the trunk's `sources`.
         assert_eq!(host("", [198, 51, 100, 7]).as_deref(), Some("sbc.example"));
         assert_eq!(host("old.example", [192, 0, 2, 1]), None, "not called over TLS");
     }

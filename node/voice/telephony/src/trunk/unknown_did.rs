@@ -1,4 +1,4 @@
-//! An alarm about a DID that a carrier calls and the site does not define.
+//! Raises an alarm for inbound calls to DIDs that the site does not define.
 
 use std::collections::BTreeMap;
 
@@ -11,20 +11,19 @@ use strowger_state::State;
 
 use crate::limits;
 
-/// The lost callers that this node has noticed.
+/// The calls to unknown DIDs seen by this node.
 #[derive(Default)]
 pub struct UnknownDids {
-    /// Calls to numbers that the site lacks.
     lacking: Mutex<BTreeMap<Number, Lacking>>,
 }
 
-/// A number as a trunk has sent it.
+/// A number as received on a trunk.
 type Number = (TenantKey<TrunkName>, String);
 
 struct Lacking {
     calls: u32,
     at: TimeMs,
-    /// The version of the site that lacks it.
+    /// The site version at the last call.
     version: u64,
 }
 
@@ -38,7 +37,7 @@ fn version(state: &State, number: &Number) -> u64 {
 }
 
 impl UnknownDids {
-    /// A call over a trunk was refused, since nothing of the site has the number.
+    /// Records a trunk call that was rejected because the site does not define its number.
     pub fn record_call(&self, conditions: &NodeAlarms, state: &State, number: Number) {
         let mut lacking = self.lacking.lock();
         if lacking.len() >= limits::LACKING_MAX && !lacking.contains_key(&number) {

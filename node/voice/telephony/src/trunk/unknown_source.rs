@@ -1,8 +1,7 @@
-//! An alarm about calls to direct-dial numbers that come from an address of no trunk, are asked for a password and
-//! give none. They are mostly those of a carrier that calls from an address which the site does not name: the people
-//! who call hear that it does not work, and the exchange has no record of it.
+//! Raises an alarm for calls to DIDs that match no trunk's address and never answer the challenge. These usually come
+//! from a carrier address that is missing from the site: the calls fail, and leave no CDR.
 //!
-//! Strangers can fill only so much here, and none of their calls writes a line of the log.
+//! The state that guests can create here is bounded, and their calls are not logged.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -19,10 +18,10 @@ use super::carrier;
 use crate::limits;
 
 const SOURCES_MAX: usize = 64;
-/// Programs that search for a way out try short numbers. Those that people dial from outside have more digits.
+/// Scanners try short numbers; real DIDs have more digits.
 const DIGITS_MIN: usize = 6;
 
-/// The callers of this node who gave no account, by their address.
+/// The sources whose calls to this node were challenged and never authenticated.
 #[derive(Default)]
 pub struct UnknownSources(Mutex<BTreeMap<IpAddr, ChallengedSource>>);
 
@@ -33,14 +32,14 @@ struct ChallengedSource {
     number: String,
 }
 
-/// True for a number of the site that people dial from outside.
+/// Whether a number is one of the site's DIDs.
 fn is_direct(site: &Site, to: &str) -> bool {
     let digits = to.chars().filter(char::is_ascii_digit).count();
     digits >= DIGITS_MIN && site.numbers.contains_key(to) && !site.extensions.contains_key(&Extension::from(to))
 }
 
 impl UnknownSources {
-    /// A caller from this address was asked for a password.
+    /// Records a challenged call from this address.
     pub(crate) fn on_challenged(&self, site: &Site, (source, now): (IpAddr, TimeMs), to: &str) {
         if !is_direct(site, to) {
             return;
@@ -59,12 +58,12 @@ impl UnknownSources {
         sources.insert(source, asked);
     }
 
-    /// Somebody there has given the right password: a phone, whose calls all begin without one.
+    /// Drops a source after a successful login: it is a phone, whose calls always start without credentials.
     pub(crate) fn on_authenticated(&self, source: IpAddr) {
         self.0.lock().remove(&source.to_canonical());
     }
 
-    /// Raises the alarm, or ends it when trunks name the addresses or nobody has called for a while.
+    /// Raises the alarm, or clears it once the addresses belong to trunks or the calls have stopped.
     pub(crate) fn update_alarms(&self, conditions: &NodeAlarms, state: &State, now: TimeMs) {
         let mut sources = self.0.lock();
         sources.retain(|source, asked| {

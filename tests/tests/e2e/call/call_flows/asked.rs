@@ -1,4 +1,4 @@
-//! A party of a talk asks a colleague first, with one phone and one line: by a code, and by command.
+//! Attended transfer from a single-line phone, by DTMF feature code and by command.
 
 use strowger_tests::cluster::MUSIC_HZ;
 use strowger_tests::poll::{DEADLINE, eventually};
@@ -11,12 +11,11 @@ pub(super) fn flows() -> Vec<Flow> {
     vec![Flow::new("a colleague is asked by a code", by_code), Flow::new("a colleague is asked by command", by_command)]
 }
 
-/// After the first question the code takes the caller back, and after the second one the phone hangs
-/// up.
+/// The feature code cancels the first consultation; hanging up completes the second as a transfer.
 fn by_code(house: &House) {
     let [caller, called, third] = house.three(["1450", "1451", "1452"]);
     let [call, own] = talk(&caller, &called, house.at(0));
-    // Keys that are no code are for the other party.
+    // Digits that are not a feature code are relayed to the far end.
     call.audio().dial("*15#");
     eventually(DEADLINE, "the other party gets the keys", || (own.audio().counts().digits == "*15#").then_some(()));
     for round in 0..2 {
@@ -49,7 +48,7 @@ fn by_code(house: &House) {
     assert_eq!(told, [487, 200], "{record:#}");
 }
 
-/// A program lets the called party ask, takes the caller back, and connects the two in the end.
+/// An API client starts a consultation for the callee and cancels it, then starts another and completes the transfer.
 fn by_command(house: &House) {
     let [caller, called, third] = house.three(["1453", "1454", "1455"]);
     let [call, own] = talk(&caller, &called, house.at(1));

@@ -1,4 +1,4 @@
-//! Basic flows of RFC 3665: registrations, and calls that are answered or not.
+//! Basic flows of RFC 3665: registration, and answered and unanswered calls.
 
 use std::net::IpAddr;
 
@@ -21,7 +21,7 @@ pub(super) fn flows() -> Vec<Flow> {
     ]
 }
 
-/// §2.5 and §2.1: nobody is called at a phone that could not register.
+/// §2.5 and §2.1: a phone that failed to register receives no calls.
 fn wrong_password(house: &House) {
     let caller = house.phone("1461", CALLER_HZ);
     let host = IpAddr::from([127, 0, 1, 252]);
@@ -35,7 +35,7 @@ fn wrong_password(house: &House) {
     ends(&call, &other);
 }
 
-/// §2.2 to §2.4: a second contact, the list of all, and the end of all at once.
+/// §2.2 to §2.4: adding a contact, querying the bindings, and removing them all.
 fn contact_list(house: &House) {
     let phones = [CALLER_HZ, FIRST_HZ].map(|hz| house.phone("1440", hz));
     let ask = |headers: &[(&str, &str)]| {
@@ -62,7 +62,7 @@ fn contact_list(house: &House) {
     assert_eq!(refused.and_then(|view| view.status), Some(480));
 }
 
-/// §3.6: the INVITE says nothing of audio. The 200 has the offer, and the ACK the answer.
+/// §3.6: the INVITE has no SDP. The 200 carries the offer, and the ACK the answer.
 fn described_in_ack(house: &House) {
     let caller = house.phone("1463", CALLER_HZ);
     let called = house.phone("1464", FIRST_HZ);
@@ -71,7 +71,7 @@ fn described_in_ack(house: &House) {
     ends(&other, &call);
 }
 
-/// §3.7: a re-INVITE names another host for the audio.
+/// §3.7: a re-INVITE moves the media to another host.
 fn audio_moves(house: &House) {
     let caller = house.phone("1442", CALLER_HZ);
     let called = house.phone("1443", FIRST_HZ);
@@ -81,7 +81,7 @@ fn audio_moves(house: &House) {
     ends(&other, &call);
 }
 
-/// §3.11 and §3.10: the caller is told soon, even if the phone has just lost its power.
+/// §3.11 and §3.10: the caller gets a prompt 480, even if the phone has just lost power.
 fn no_answer(house: &House) {
     let caller = house.phone("1444", CALLER_HZ);
     let called = house.phone("1445", FIRST_HZ);
@@ -93,7 +93,7 @@ fn no_answer(house: &House) {
     }
 }
 
-/// §3.9 and §3.8: the called party is busy, and then the caller gives up.
+/// §3.9 and §3.8: the callee is busy; on the next call, the caller cancels.
 fn busy_and_given_up(house: &House) {
     let caller = house.phone("1465", CALLER_HZ);
     let called = house.phone("1466", FIRST_HZ);
@@ -110,7 +110,7 @@ fn busy_and_given_up(house: &House) {
     rings.ended(DEADLINE).expect("the phone stops ringing");
 }
 
-/// §3.8, at the worst moment: the called party answers just as the caller gives up.
+/// §3.8 with a race: the callee answers just as the caller cancels.
 fn answer_crosses_cancel(house: &House) {
     let caller = house.phone("1446", CALLER_HZ);
     let called = house.phone("1447", FIRST_HZ);

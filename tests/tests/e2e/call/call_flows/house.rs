@@ -1,4 +1,4 @@
-//! The exchange that all flows share, and the phones inside and outside.
+//! The PBX that all flows share, with its internal and external phones.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -12,24 +12,22 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use super::site;
 use crate::failover::reinvite::hears;
 
-/// The tones of callers, of the parties they reach first, and of those they reach in the end.
+/// The tones of the caller, the first callee and the final callee.
 pub(super) const CALLER_HZ: u32 = 440;
 pub(super) const FIRST_HZ: u32 = 620;
 pub(super) const LAST_HZ: u32 = 880;
 
-/// The far end of the trunk, and the host of callers outside.
+/// The trunk's far end, and the host of external callers.
 const TOWN: [u8; 4] = [127, 0, 0, 50];
 const OUTSIDE: [u8; 4] = [127, 0, 0, 51];
 
-/// The exchange.
 pub(super) struct House {
     cluster: Cluster,
-    /// Rings for every number outside.
+    /// Receives every outbound call.
     town: Phone,
 }
 
 impl House {
-    /// Starts the exchange.
     pub fn open() -> Self {
         let cluster = Cluster::start_with("flows.toml", |folder| {
             std::fs::write(folder.join("flows.toml"), site::text()).expect("the folder is ours");
@@ -38,17 +36,17 @@ impl House {
         Self { cluster, town }
     }
 
-    /// A service address. Neighbours may be at different nodes.
+    /// The service address at `index`, wrapping around. Adjacent indices may be on different nodes.
     pub fn at(&self, place: usize) -> SocketAddr {
         self.cluster.service(place % self.cluster.sip().len())
     }
 
-    /// True if one node holds both service addresses.
+    /// Whether one node holds both service addresses.
     pub fn is_one_node(&self, one: usize, other: usize) -> bool {
         self.cluster.holder(self.at(one)) == self.cluster.holder(self.at(other))
     }
 
-    /// A registered phone. Most extensions have a host of their own.
+    /// Registers a phone. Most extensions get their own host.
     pub fn phone(&self, extension: &str, tone_hz: u32) -> Phone {
         let number: usize = extension.parse().expect("extensions are numbers");
         let host = u8::try_from(number % 200 + 1).expect("below 256");
@@ -59,19 +57,19 @@ impl House {
         phone
     }
 
-    /// Registered phones of a caller, of the party called, and of a third one.
+    /// Registers the phones of a caller, a callee and a third party.
     pub fn three(&self, extensions: [&str; 3]) -> [Phone; 3] {
         let [caller, called, third] = extensions;
         [self.phone(caller, CALLER_HZ), self.phone(called, FIRST_HZ), self.phone(third, LAST_HZ)]
     }
 
-    /// The phone of an extension that is told what colleagues do.
+    /// A phone of this extension that can subscribe to BLF.
     pub fn lamp(&self, extension: &str) -> Lamp {
         let login = Login::new(extension, &self.cluster.password(extension));
         Lamp::new(IpAddr::from([127, 0, 1, 251]), login, self.at(0))
     }
 
-    /// The call that rings outside at this number, after so many others there.
+    /// Waits for an outbound call to `number` to reach the carrier, skipping the first `skip` such calls.
     pub fn rings_outside(&self, number: &str, after: usize) -> Call {
         let uri = format!(" sip:{number}@");
         eventually(DEADLINE, &format!("{number} rings outside"), || {
@@ -81,13 +79,13 @@ impl House {
         })
     }
 
-    /// Carries out an operators' command.
+    /// Runs a CLI command and asserts that it succeeds.
     pub fn command(&self, words: &[&str]) {
         let (code, _, error) = self.cluster.command(words);
         assert_eq!(code, 0, "{words:?}: {error}");
     }
 
-    /// The newest entries of the audit trail: what was done, and to what.
+    /// The latest audit log entries, as action and target.
     pub fn audit(&self) -> Vec<[String; 2]> {
         let entries = self.cluster.command_list(&["audit", "--last", "20"]);
         let word = |entry: &Value, name: &str| entry[name].as_str().unwrap_or("-").to_owned();
@@ -96,7 +94,7 @@ impl House {
         entries.collect()
     }
 
-    /// The live call of a caller with this number.
+    /// The id of the live call from this number.
     pub fn call_of(&self, from: &str) -> String {
         eventually(DEADLINE, &format!("{from} is in a call"), || {
             let calls = self.cluster.api(1).list("/v1/calls")?;
@@ -105,12 +103,12 @@ impl House {
         })
     }
 
-    /// The events of the exchange from now on.
+    /// Subscribes to the event stream.
     pub fn events(&self) -> Events {
         self.cluster.api(1).events("").expect("the stream opens")
     }
 
-    /// Waits for an event of this type about a call.
+    /// Waits for an event of this type for the given call.
     pub fn tells(&self, events: &mut Events, kind: &str, call: &str) {
         eventually(DEADLINE, &format!("{kind} of {call}"), || {
             // Other flows cause many events.
@@ -123,7 +121,7 @@ impl House {
         });
     }
 
-    /// Waits until the recording of the live call of a caller with this number is in this state.
+    /// Waits until the live call from this number has the given recording state.
     pub fn recording_is(&self, from: &str, state: &str) {
         let what = format!("the recording of the call from {from} is {state}");
         eventually(DEADLINE, &what, || {
@@ -133,8 +131,7 @@ impl House {
         });
     }
 
-    /// The record of the only call from one number to another. The digit for a line outside is no part of
-    /// the number called.
+    /// The CDR of the only call from `from` to `to`. CDRs omit the outside-line prefix.
     pub fn record(&self, from: &str, to: &str) -> Value {
         let outside = to.strip_prefix('9').filter(|number| number.len() > 4);
         let to = outside.unwrap_or(to);
@@ -149,7 +146,7 @@ impl House {
         })
     }
 
-    /// How long an agent has talked with customers, as soon as the first of these talks is over.
+    /// An agent's total talk time. Waits until the agent's first call has ended.
     pub fn talk_ms(&self, agent: &str) -> u64 {
         eventually(DEADLINE, &format!("{agent} has talked"), || {
             let agents = self.cluster.api(1).list("/v1/agents")?;
@@ -158,7 +155,7 @@ impl House {
         })
     }
 
-    /// Checks that no call is left, that none has two records, and that no node had a panic.
+    /// Asserts that no call remains, no call has two CDRs, and no node panicked.
     pub fn is_in_order(&self) {
         let api = self.cluster.api(1);
         eventually(DEADLINE, "no call is left", || api.list("/v1/calls")?.is_empty().then_some(()));
@@ -173,12 +170,12 @@ impl House {
     }
 }
 
-/// The phone of a caller outside, whose calls come over the trunk.
+/// An external caller, whose calls arrive over the trunk.
 pub(super) fn outsider(number: &str) -> Phone {
     Phone::new(IpAddr::from(OUTSIDE), number, "", CALLER_HZ)
 }
 
-/// A phone calls another one, which answers: both ends.
+/// Establishes a call with two-way audio, and returns the caller's and the callee's ends.
 pub(super) fn talk(from: &Phone, to: &Phone, server: SocketAddr) -> [Call; 2] {
     let before = to.calls().len();
     let call = from.call(server, to.user());
@@ -189,7 +186,7 @@ pub(super) fn talk(from: &Phone, to: &Phone, server: SocketAddr) -> [Call; 2] {
     [call, other]
 }
 
-/// Checks that two ends hear each other from now on. Each comes with the tone of its phone.
+/// Asserts two-way audio from now on. Each end is paired with the tone that it sends.
 pub(super) fn hear_each_other([one, two]: [(&Call, u32); 2]) {
     for (call, _) in [one, two] {
         call.audio().forget();
@@ -199,14 +196,14 @@ pub(super) fn hear_each_other([one, two]: [(&Call, u32); 2]) {
     }
 }
 
-/// Hangs up at one end, and checks that the other one is told.
+/// Hangs up one end and asserts that the other is released.
 pub(super) fn ends(call: &Call, other: &Call) {
     call.hang_up();
     let told = other.ended(DEADLINE).expect("the other side is told");
     assert!(told.ended_by_peer, "{told:?}");
 }
 
-/// The parts of a call in its record: kind, party, and the other party or the queue.
+/// The segments of a CDR, each as kind, party, and peer or queue.
 pub(super) fn story(record: &Value) -> Vec<String> {
     let parts = record["segments"].as_array().into_iter().flatten();
     let line = |part: &Value| {

@@ -1,11 +1,10 @@
-//! Transfers by phones that others have made: baresip, linphone and a phone on PJSIP each pass a
-//! caller on, and the last two also ask a colleague first. SIPp does what few people are quick
-//! enough for: it connects two parties before the second one has answered.
+//! Transfer interop with third-party phones: baresip, linphone and a PJSIP phone each make a blind transfer, and the
+//! last two also an attended transfer. SIPp makes a semi-attended transfer, which completes before the target answers.
 //!
-//! After each transfer the two that are left hear each other, each call has one record with its
-//! parts, and no call, RTP port or phone is still busy.
+//! After each transfer the remaining parties have two-way audio, each call has one CDR with its segments, and no call,
+//! RTP port or phone stays busy.
 //!
-//! The same phones also talk over TLS with encrypted sound, while their node dies.
+//! The same phones also call over TLS with SRTP while their node is killed.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -20,19 +19,19 @@ use strowger_tests::softphone::{Line, Softphone, Softphones};
 
 use super::house::story;
 
-/// The extensions of the phones, and that of SIPp.
+/// The extensions of the phones and of SIPp.
 const BARESIP: &str = "1011";
 const LINPHONE: &str = "1012";
 const PJSIP: &str = "1013";
 const SIPP: &str = "1014";
 
-/// A phone on a desk.
+/// A softphone registered at an extension.
 struct Desk {
     extension: &'static str,
     server: IpAddr,
     hz: u32,
     phone: Maker,
-    /// It signals over TLS, and encrypts its sound.
+    /// Uses TLS and SRTP.
     is_secure: bool,
 }
 
@@ -72,7 +71,6 @@ impl Desk {
         }
     }
 
-    /// Passes the other end on without a word.
     fn pass_on(&mut self, number: &str) {
         let uri = self.uri(number);
         match &mut self.phone {
@@ -88,7 +86,7 @@ impl Desk {
         }
     }
 
-    /// Waits until it has no call any more.
+    /// Waits until the phone has no calls.
     fn is_let_go(&mut self) {
         let what = format!("{} has no call any more", self.extension);
         eventually(DEADLINE, &what, || {
@@ -107,7 +105,7 @@ impl Desk {
         }
     }
 
-    /// The phone, if it can ask a colleague first. This baresip cannot.
+    /// The underlying softphone, for attended transfers, which this baresip cannot make.
     fn asking(&mut self) -> &mut Softphone {
         match &mut self.phone {
             Maker::Baresip(_) => panic!("baresip does not connect two calls"),
@@ -116,7 +114,7 @@ impl Desk {
     }
 }
 
-/// Checks that two phones hear each other for a second from now on.
+/// Asserts one second of two-way audio from now on.
 fn hear_each_other(one: &Desk, other: &Desk) {
     let heard = || (one.tenths_of(other.hz), other.tenths_of(one.hz));
     let before = heard();
@@ -128,14 +126,14 @@ fn hear_each_other(one: &Desk, other: &Desk) {
     println!("  {what}");
 }
 
-/// One phone calls another.
+/// Establishes a call with two-way audio.
 fn talk(caller: &mut Desk, called: &mut Desk) {
     caller.dial(called.extension);
     called.answer();
     hear_each_other(caller, called);
 }
 
-/// The exchange, and the calls whose records were looked at.
+/// The cluster, and the calls whose CDRs have already been checked.
 struct Exchange {
     cluster: Cluster,
     seen: BTreeSet<String>,
@@ -184,8 +182,8 @@ impl Exchange {
         ]
     }
 
-    /// The first party hangs up. Checks that no phone, call or RTP port stays busy, and that these
-    /// are the stories of all calls that have ended since the last time, each with one record.
+    /// Hangs up the first endpoint. Asserts that no phone, call or RTP port stays busy, and that the calls that ended
+    /// since the last check have one CDR each, matching `expected`.
     fn ends(&mut self, desks: [&mut Desk; 3], stories: &[String]) {
         desks[0].hang_up();
         for desk in desks {
@@ -216,7 +214,7 @@ impl Exchange {
     }
 }
 
-/// The called party passes the caller on without a word.
+/// The callee blind-transfers the caller.
 fn passes_on(exchange: &mut Exchange, caller: &mut Desk, called: &mut Desk, third: &mut Desk) {
     let (a, b, c) = (caller.extension, called.extension, third.extension);
     println!("{b} passes {a} on to {c}, without a word:");
@@ -228,7 +226,7 @@ fn passes_on(exchange: &mut Exchange, caller: &mut Desk, called: &mut Desk, thir
     exchange.ends([caller, third, called], &[story]);
 }
 
-/// The called party holds the caller, asks a colleague, and connects the two.
+/// The callee holds the caller, consults the target, and completes the transfer.
 fn asks_first(exchange: &mut Exchange, caller: &mut Desk, called: &mut Desk, third: &mut Desk) {
     let (a, b, c) = (caller.extension, called.extension, third.extension);
     println!("{b} passes {a} on to {c}, after a word:");
@@ -246,8 +244,8 @@ fn asks_first(exchange: &mut Exchange, caller: &mut Desk, called: &mut Desk, thi
     exchange.ends([third, caller, called], &stories);
 }
 
-/// SIPp talks with one phone, calls another, and connects the two while it still rings there. The
-/// second phone then rings on for the first one.
+/// SIPp connects to one phone, calls another, and completes the transfer while that one is still ringing. The second
+/// phone then keeps ringing for the first.
 fn connects_too_early(exchange: &mut Exchange, first: &mut Desk, second: &mut Desk, idle: &mut Desk) {
     let (a, b) = (first.extension, second.extension);
     println!("{SIPP} connects {a} with {b}, where it still rings:");
@@ -280,7 +278,7 @@ fn connects_too_early(exchange: &mut Exchange, first: &mut Desk, second: &mut De
 #[test]
 #[ignore = "make test-long PART=interop"]
 fn phones_of_three_makers_pass_calls_on() {
-    // Before the cluster, whose network leads nowhere else.
+    // Install first: the cluster's network has no external connectivity.
     let Some(softphones) = Softphones::install() else {
         return;
     };
@@ -297,7 +295,7 @@ fn phones_of_three_makers_pass_calls_on() {
     assert!(panics.is_empty(), "{panics:#?}");
 }
 
-/// One phone calls another, and nobody on the way hears a word. Returns the call.
+/// Establishes a call, asserts that both legs use TLS and SRTP, and returns it.
 fn talk_in_secret(exchange: &Exchange, caller: &mut Desk, called: &mut Desk) -> Value {
     talk(caller, called);
     let call = eventually(DEADLINE, "this is the only call", || {

@@ -1,4 +1,4 @@
-//! A caller is told that the call is recorded, and does not want that.
+//! A caller hears the recording announcement and opts out.
 
 use strowger_tests::cluster::GREETING_HZ;
 use strowger_tests::poll::{DEADLINE, eventually};

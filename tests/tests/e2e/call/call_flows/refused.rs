@@ -1,4 +1,4 @@
-//! Transfers that fail: the party that was to be passed on is not lost.
+//! Failed transfers must not drop the transferee.
 
 use strowger_tests::cluster::MUSIC_HZ;
 use strowger_tests::phone::{Call, Phase, Policy};
@@ -18,7 +18,7 @@ pub(super) fn flows() -> Vec<Flow> {
     ]
 }
 
-/// Waits for the outcome that the exchange reports on a transfer, after so many earlier reports.
+/// Waits for the final status of a REFER, skipping `before` earlier reports.
 fn outcome(own: &Call, before: usize) -> u16 {
     let told = own.wait(DEADLINE, |view| {
         let mut new = view.reports.values().skip(before);
@@ -28,10 +28,10 @@ fn outcome(own: &Call, before: usize) -> u16 {
     told.into_values().next_back().expect("it was told")
 }
 
-/// The called party tries every kind of number where the caller cannot go, and they talk on.
+/// The callee tries every kind of unreachable transfer target, and the call continues after each.
 fn back_after_each_refusal(house: &House) {
     let [caller, called, third] = house.three(["1400", "1401", "1402"]);
-    // The only member of the group at 600, who does not answer.
+    // The only member of ring group 600, who does not answer.
     let _away = house.phone("1403", FIRST_HZ);
     let [parked, parks] = talk(&third, &called, house.at(0));
     assert_eq!(parks.refer("7190"), Some(202));
@@ -40,8 +40,8 @@ fn back_after_each_refusal(house: &House) {
     third.set_policy(Policy::Refuse(603));
     let [call, own] = talk(&caller, &called, house.at(1));
     let refusals = [
-        // Declined here, declined outside, a taken parking place, a group in which nobody answers,
-        // an extension without a phone, a number that nobody has, and a party of this talk.
+        // Declined internally, declined externally, an occupied parking slot, an unanswered ring group, an unregistered
+        // extension, an unknown number, and a party to this call.
         ("1402", 486),
         ("95552001", 486),
         ("7190", 486),
@@ -59,7 +59,7 @@ fn back_after_each_refusal(house: &House) {
         assert_eq!(outcome(&own, before), status, "{number}");
         hear_each_other([(&call, CALLER_HZ), (&own, FIRST_HZ)]);
     }
-    // A party that has just tried to pass the caller on would be called back if it hung up.
+    // The caller hangs up, because a transferor who hung up right after a transfer attempt would be recalled.
     ends(&call, &own);
     parked.hang_up();
     let record = house.record("1400", "1401");
@@ -68,8 +68,7 @@ fn back_after_each_refusal(house: &House) {
     assert_eq!(told, refusals.map(|(_, status)| status), "{record:#}");
 }
 
-/// The called party passes the caller on and hangs up. The colleague's phone has lost its power, so
-/// that the first phone rings again.
+/// The callee transfers the caller and hangs up. The target has lost power, so the transferor is recalled.
 fn back_from_dead_phone(house: &House) {
     let [caller, called, third] = house.three(["1404", "1405", "1406"]);
     let [call, own] = talk(&caller, &called, house.at(2));
@@ -89,8 +88,8 @@ fn back_from_dead_phone(house: &House) {
     assert_eq!(record["transfers"][0]["status"], 480, "{record:#}");
 }
 
-/// An agent passes a customer on to an extension without a phone, and hangs up. The customer comes
-/// back to the agent, who declines, and then to the queue.
+/// An agent transfers a customer to an unregistered extension and hangs up. The agent is recalled and declines, so the
+/// customer returns to the queue.
 fn back_to_the_queue(house: &House) {
     let agent = house.phone("1448", FIRST_HZ);
     let customer = outsider("5551448");
@@ -109,7 +108,7 @@ fn back_to_the_queue(house: &House) {
     ends(&offer, &call);
 }
 
-/// The called party connects the caller with a colleague whose phone still rings, and who declines.
+/// The callee completes a transfer to a colleague whose phone is still ringing, and who then declines.
 fn back_from_party_asked(house: &House) {
     let [caller, called, third] = house.three(["1407", "1408", "1409"]);
     let [call, own] = talk(&caller, &called, house.at(3));
@@ -126,7 +125,7 @@ fn back_from_party_asked(house: &House) {
     ends(&call, &own);
 }
 
-/// The caller changes the session while the colleague's phone rings, hears on, and hangs up.
+/// While the target rings, the caller holds and resumes, still hears music, and hangs up.
 fn given_up_while_it_rings(house: &House) {
     let [caller, called, third] = house.three(["1410", "1411", "1412"]);
     let [call, own] = talk(&caller, &called, house.at(5));

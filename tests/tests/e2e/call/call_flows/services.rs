@@ -1,4 +1,4 @@
-//! Services of RFC 5359 besides transfers.
+//! RFC 5359 services other than transfers.
 
 use strowger_tests::cluster::MUSIC_HZ;
 use strowger_tests::phone::lamp::Light;
@@ -25,7 +25,7 @@ pub(super) fn flows() -> Vec<Flow> {
     ]
 }
 
-/// §2.2: the called party holds the caller, asks a colleague, and goes on with the caller.
+/// §2.2: the callee holds the caller, consults a colleague, and resumes the call.
 fn consultation_hold(house: &House) {
     let [caller, called, third] = house.three(["1420", "1421", "1422"]);
     let [call, own] = talk(&caller, &called, house.at(0));
@@ -57,7 +57,7 @@ fn both_hold(house: &House) {
     ends(&other, &call);
 }
 
-/// Call waiting: another caller rings during a talk, and the called party talks with both in turn.
+/// Call waiting: a second call rings during the first, and the callee takes each in turn.
 fn call_waiting(house: &House) {
     let [caller, called, other] = house.three(["1426", "1427", "1428"]);
     let [call, own] = talk(&caller, &called, house.at(2));
@@ -74,7 +74,7 @@ fn call_waiting(house: &House) {
     ends(&call, &own);
 }
 
-/// A call to this number is taken up by another phone, which is told why it came.
+/// Asserts that a call to `dialled` is forwarded to `to`, with `reason` in its Diversion header.
 fn goes_on_to(caller: &Phone, (to, reason): (&Phone, &str), house: &House, dialled: &str) {
     let call = caller.call(house.at(3), dialled);
     let taken = to.incoming(0, DEADLINE);
@@ -89,8 +89,7 @@ fn goes_on_to(caller: &Phone, (to, reason): (&Phone, &str), house: &House, diall
     ends(&call, &taken);
 }
 
-/// §2.8 and §2.9: to one colleague if the phone is busy, to another if nobody answers, and to a
-/// third while there is no phone.
+/// §2.8 and §2.9: forwarding on busy, on no answer and when unregistered, each to a different colleague.
 fn forwarded_by_the_exchange(house: &House) {
     let caller = house.phone("1430", CALLER_HZ);
     let called = house.phone("1431", FIRST_HZ);
@@ -105,19 +104,19 @@ fn forwarded_by_the_exchange(house: &House) {
     goes_on_to(&caller, (&late, "no-answer"), house, "1431");
     let rang = called.incoming(1, DEADLINE).expect("it rang here first");
     rang.ended(DEADLINE).expect("for two seconds");
-    // At the server where it registered: elsewhere this would only be a check of that server.
+    // Unregister at the server where it registered: elsewhere this would only be a check of that server.
     assert_eq!(called.register(house.at(1431), 0), Some(200));
     goes_on_to(&caller, (&gone, "unavailable"), house, "1431");
 }
 
-/// §2.7, set at the phone: it answers 302. The caller never sees that.
+/// §2.7, configured on the phone, which responds with a 302 that the caller never sees.
 fn forwarded_by_the_phone(house: &House) {
     let [caller, called, third] = house.three(["1436", "1437", "1438"]);
     called.set_policy(Policy::Moved("1438"));
     goes_on_to(&caller, (&third, "deflection"), house, "1437");
 }
 
-/// §2.7, set at the exchange, and §2.13: the extension takes nobody's calls.
+/// §2.7, configured on the PBX, and §2.13 as do not disturb.
 fn all_forwarded(house: &House) {
     let [caller, called, third] = house.three(["1467", "1468", "1469"]);
     house.command(&["extension", "forward", "1468", "--always", "1469"]);
@@ -129,7 +128,7 @@ fn all_forwarded(house: &House) {
     assert!(called.calls().is_empty(), "it rang all the same");
 }
 
-/// §2.12: two phones ring in turn, until one answers.
+/// §2.12: two phones ring sequentially until one answers.
 fn found_in_turn(house: &House) {
     let [caller, first, second] = house.three(["1472", "1470", "1471"]);
     let call = caller.call(house.at(1), "601");
@@ -147,7 +146,7 @@ fn picked_up(house: &House) {
     let [caller, called, colleague] = house.three(["1473", "1474", "1475"]);
     let call = caller.call(house.at(2), "1474");
     let rings = called.incoming(0, DEADLINE).expect("it rings there");
-    // It is refused until the call has rung for a second.
+    // Pickup is refused until the call has rung for a second.
     let taken = eventually(DEADLINE, "the call is picked up", || {
         let taken = colleague.call(house.at(3), "*81474");
         taken.answered(DEADLINE).then_some(taken)
@@ -158,8 +157,7 @@ fn picked_up(house: &House) {
     ends(&taken, &call);
 }
 
-/// §2.17: the called party is busy. The caller's phone is told when that talk is over, and calls
-/// again.
+/// §2.17: the callee is busy. The caller's phone is notified when that call ends, and redials.
 fn called_again(house: &House) {
     let [caller, called, other] = house.three(["1476", "1477", "1478"]);
     let [call, own] = talk(&other, &called, house.at(4));
@@ -177,7 +175,7 @@ fn called_again(house: &House) {
     ends(&call, &own);
 }
 
-/// §2.18: a program has a phone rung, and then the other side.
+/// §2.18: an API client originates a call, which rings the caller first and then the callee.
 fn begun_by_program(house: &House) {
     let caller = house.phone("1479", CALLER_HZ);
     let called = house.phone("1480", FIRST_HZ);
@@ -190,7 +188,7 @@ fn begun_by_program(house: &House) {
     ends(&rings, &own);
 }
 
-/// §2.14: neither by dialling nor by passing somebody on.
+/// §2.14: a barred extension can neither dial nor transfer to an external number.
 fn outgoing_screening(house: &House) {
     let barred = house.phone("1460", CALLER_HZ);
     let colleague = house.phone("1439", FIRST_HZ);

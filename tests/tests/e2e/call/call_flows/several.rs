@@ -1,4 +1,4 @@
-//! More than two parties talk in one call, or a supervisor listens to two.
+//! Conferences and supervisor monitoring.
 
 use std::time::{Duration, Instant};
 
@@ -14,9 +14,9 @@ use crate::media::mixes::{all_hear, hears_only, never_heard};
 
 /// The tone of a fourth party.
 const MORE_HZ: u32 = 1_040;
-/// The exchange promises a supervisor to hear the agent so soon after `call listen`.
+/// A supervisor must hear the agent within this time after `call listen`.
 const HEARD_MAX: Duration = Duration::from_secs(1);
-/// Other tests may use the machine at the same time, so the best of so many tries counts.
+/// Other tests may load the machine, so the best of this many attempts counts.
 const TRIES: usize = 5;
 
 pub(super) fn flows() -> Vec<Flow> {
@@ -40,7 +40,7 @@ fn by_code(house: &House) {
     hear_each_other([(&own, FIRST_HZ), (&asked, LAST_HZ)]);
     own.audio().dial("*3");
     all_hear(&[(&call, CALLER_HZ), (&own, FIRST_HZ), (&asked, LAST_HZ)]);
-    // One who holds is not heard, and nobody hears music.
+    // A participant who holds is muted, and the others get no music on hold.
     assert_eq!(asked.hold(), Some(200));
     hear_each_other([(&call, CALLER_HZ), (&own, FIRST_HZ)]);
     assert_eq!(asked.resume(), Some(200));
@@ -85,8 +85,7 @@ fn by_command(house: &House) {
     ends(&added, &asked);
 }
 
-/// A phone with two calls dials its own conference room, and passes both parties on to the address that the
-/// answer names.
+/// A phone with two calls dials its own conference room, and REFERs both parties to the focus URI in the response.
 fn by_button(house: &House) {
     let [caller, own, third] = house.three(["1516", "1517", "1518"]);
     let [call, first] = talk(&caller, &own, house.at(0));
@@ -108,7 +107,8 @@ fn by_button(house: &House) {
     ends(&call, &other);
 }
 
-/// Three come over service addresses of different nodes, and one from outside. The last one hears music.
+/// Three parties join through service addresses on different nodes, and one from the PSTN. A lone participant hears
+/// music.
 fn in_a_room(house: &House) {
     let [one, two, three] = house.three(["1507", "1508", "1509"]);
     let outside = outsider("5552009");
@@ -147,7 +147,7 @@ fn behind_a_pin(house: &House) {
         call
     };
     let first = comes(&one, 1, &[]);
-    // Tones count although telephone-event was negotiated.
+    // In-band DTMF is accepted even though telephone-event was negotiated.
     first.audio().dial_inband("2468");
     hears(&first, MUSIC_HZ, "the first one waits");
     let second = comes(&two, 3, &["1111"]);
@@ -184,8 +184,8 @@ fn listens(house: &House) {
     ends(&call, &ear);
 }
 
-/// Checks how soon a supervisor hears the agent, and that the audit trail has the end of that. It is for the time
-/// when all flows are over.
+/// Checks how soon a supervisor hears the agent, and that the end of monitoring is audited. Run it after all flows have
+/// finished.
 pub(super) fn supervisor_hears_agent_soon(house: &House) {
     let [customer, agent, supervisor] = house.three(["1521", "1520", "1522"]);
     answers(&agent);
@@ -195,7 +195,7 @@ pub(super) fn supervisor_hears_agent_soon(house: &House) {
     let own = agent.incoming(0, DEADLINE).expect("the caller is offered");
     hear_each_other([(&call, CALLER_HZ), (&own, FIRST_HZ)]);
     let id = house.call_of("1521");
-    // Now one packet shows that the agent is heard.
+    // With the customer muted, a single packet proves that the agent is audible.
     call.audio().set_muted(true);
     let mut best = Duration::MAX;
     for tries in 0..TRIES {

@@ -1,24 +1,23 @@
-//! The site of the exchange that all flows share.
+//! The site configuration that all flows share.
 
-/// How many cases there are of a customer who is passed on. Each has numbers of its own, which end
-/// in the number of the case and begin like this.
+/// Number of transfer cases. Each case has its own numbers: one of the prefixes below, followed by the case number.
 pub(super) const CASES: usize = 24;
-/// The extension of the agent who passes the customer on.
+/// The transferring agent's extension.
 pub(super) const AGENT: &str = "11";
-/// An extension to which the customer goes. Another agent works there.
+/// The transfer target's extension, where another agent works.
 pub(super) const COLLEAGUE: &str = "12";
 /// The other member of the ring group.
 pub(super) const NEIGHBOUR: &str = "13";
 /// The queue that the customer calls.
 pub(super) const QUEUE: &str = "41";
-/// The queue of the other agent.
+/// The other agent's queue.
 pub(super) const OTHER_QUEUE: &str = "42";
 /// A ring group.
 pub(super) const GROUP: &str = "43";
-/// A parking place.
+/// A parking slot.
 pub(super) const PLACE: &str = "71";
 
-/// Everything but the cases. Extensions from 1400 on belong to the other flows.
+/// Everything except the transfer cases. Extensions from 1400 up belong to the other flows.
 const OFFICE: &str = r#"
 [cluster]
 service_addresses = ["127.0.0.1", "127.0.0.2", "127.0.0.3", "127.0.0.4", "127.0.0.5", "127.0.0.6"]
@@ -120,7 +119,7 @@ strip = 1
 trunk = "town"
 "#;
 
-/// The site file.
+/// Renders the site file.
 pub(super) fn text() -> String {
     let cases = (0..CASES).map(|n| {
         let queue = |name: &str, number: &str, agent: &str, extension: &str| {

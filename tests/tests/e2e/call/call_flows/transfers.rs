@@ -1,9 +1,7 @@
-//! A customer who came through a queue is passed on: without a word, while it rings at the party
-//! that the agent asks first, and after a word; to a colleague, a queue, a number outside, and a
-//! parking place. Each case is played twice: either side ends the talk.
+//! Transfers of a queue call: blind, semi-attended and attended; to a colleague, a queue, an external number and a
+//! parking slot. Each case runs twice, once for each side hanging up.
 //!
-//! Every case looks at the sound, at the parts of the call in its record, and at the talk time of
-//! the agents.
+//! Every case checks the audio, the CDR segments and the agents' talk time.
 
 use std::time::{Duration, Instant};
 
@@ -17,47 +15,41 @@ use super::house::{CALLER_HZ, FIRST_HZ, House, LAST_HZ, ends, hear_each_other, o
 use super::site::{AGENT, CASES, COLLEAGUE, GROUP, NEIGHBOUR, OTHER_QUEUE, PLACE, QUEUE};
 use crate::failover::reinvite::{answers, hears};
 
-/// The numbers of customers, and those outside to which they go, begin like this.
+/// Number prefixes of customers and of external transfer targets.
 const CUSTOMER: &str = "5551";
 const OUTSIDE: &str = "5550";
-/// How much an agent's talk time may differ from the phone's, since it is counted from commit to
-/// commit. Customers who end the talk stay with the third party for three seconds at least.
+/// Allowed difference between an agent's talk time and the phone's, since the former is measured from commit to commit.
+/// Customers who hang up stay connected to the target for at least three seconds.
 const NEAR_MS: u64 = 2_000;
 
-/// When the agent passes the customer on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum How {
-    /// Without a word.
     Blind,
-    /// While it still rings at the party that the agent asks.
+    /// Completed while the target is still ringing.
     Rings,
-    /// After a word with that party.
     Asked,
 }
 
-/// Where the customer goes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum To {
     Colleague,
     Queue,
     Outside,
-    /// A parking place. No phone rings there, so a ring group takes its part in [`How::Rings`]; for
-    /// [`How::Asked`] somebody is parked there before.
+    /// A parking slot. No phone rings there, so [`TransferKind::SemiAttended`] uses a ring group instead; for
+    /// [`TransferKind::Attended`], a call is parked there beforehand.
     Place,
 }
 
-/// One case.
 #[derive(Clone, Copy, Debug)]
 struct Case {
     number: usize,
     how: How,
     to: To,
-    /// The customer hangs up in the end, and the agent's phone waits until it is let go. Otherwise
-    /// the third party hangs up, and the agent's phone does as soon as the exchange agrees.
+    /// If set, the customer ends the call, and the agent's phone waits to be released. Otherwise the target ends it,
+    /// and the agent hangs up as soon as the REFER is accepted.
     customer_ends: bool,
 }
 
-/// The phones of a case.
 struct Phones {
     agent: Phone,
     colleague: Phone,
@@ -65,7 +57,7 @@ struct Phones {
     neighbour: Option<Phone>,
 }
 
-/// All cases.
+/// One flow per case.
 pub(super) fn flows() -> Vec<Flow> {
     let mut cases = Vec::new();
     for how in [How::Blind, How::Rings, How::Asked] {
@@ -99,7 +91,7 @@ impl Case {
         format!("passed on to {to} {how}, {ends} ends")
     }
 
-    /// The number or name of this case that begins like this.
+    /// This case's number or name with the given prefix.
     fn own(self, begin: &str) -> String {
         format!("{begin}{:02}", self.number)
     }
@@ -115,7 +107,7 @@ impl Case {
         }
     }
 
-    /// The party with which the customer talks in the end, as records name it.
+    /// The customer's final peer, as named in CDRs.
     fn third(self) -> String {
         match self.to {
             To::Colleague | To::Place => self.own(COLLEAGUE),
@@ -124,8 +116,7 @@ impl Case {
         }
     }
 
-    /// True if the customer goes over to the call in which the agent asked: that one belongs to a
-    /// queue, whose agent stays there.
+    /// Whether the customer moves into the consultation call: that call belongs to a queue, whose agent stays in it.
     fn goes_over(self) -> bool {
         (self.how, self.to) == (How::Asked, To::Queue)
     }
@@ -176,7 +167,7 @@ impl Case {
         waits
     }
 
-    /// The call that rings where the customer goes, after so many others there.
+    /// Waits for a call to ring at the transfer target, skipping the first `skip` calls.
     fn rings(self, house: &House, phones: &Phones, after: usize) -> Call {
         if let Some(neighbour) = &phones.neighbour {
             let rings = neighbour.incoming(after, DEADLINE);
@@ -195,8 +186,7 @@ impl Case {
         }
     }
 
-    /// The agent passes the customer on. Returns when the exchange agreed, and the end of the third
-    /// party.
+    /// Performs the transfer. Returns the time at which the REFER was accepted, and the target's end of the call.
     fn pass_on(self, house: &House, phones: &Phones, [call, own]: [&Call; 2], parked: Option<Call>) -> (Instant, Call) {
         let agreed = |status: Option<u16>| {
             assert_eq!(status, Some(202), "{:?}", own.view());
@@ -224,7 +214,7 @@ impl Case {
         }
         assert_eq!(own.hold(), Some(200));
         hears(call, MUSIC_HZ, "the customer on hold");
-        // Where it rings, half of the cases have both calls at one node.
+        // Half of the semi-attended cases put both calls on the same node.
         let is_beside = self.how == How::Rings && self.customer_ends;
         let place = self.number + if is_beside { 0 } else { 2 };
         let consult = phones.agent.call(house.at(place), &to);
@@ -254,7 +244,7 @@ impl Case {
         (at, third)
     }
 
-    /// The parts of the customer's call up to the transfer.
+    /// The expected CDR segments up to the transfer.
     fn before(self) -> Vec<String> {
         let (customer, agent) = (self.own(CUSTOMER), self.own("a"));
         let mut parts = vec![
@@ -268,7 +258,7 @@ impl Case {
         parts
     }
 
-    /// Those after it.
+    /// The expected CDR segments after the transfer.
     fn after(self) -> Vec<String> {
         let (customer, third) = (self.own(CUSTOMER), self.third());
         let ring = |party: &str| format!("ring {party} {customer}");
@@ -291,19 +281,19 @@ impl Case {
         }
     }
 
-    /// The record of the call in which the agent asked.
+    /// The CDR of the consultation call.
     fn consult(self, house: &House) -> Option<Value> {
         let extension = self.own(AGENT);
         match (self.how, self.to) {
             (How::Blind, _) => None,
-            // The agent has taken up a call that the colleague had begun.
+            // The agent retrieved a call that the colleague had placed.
             (How::Asked, To::Place) => Some(house.record(&self.own(COLLEAGUE), &extension)),
             _ => Some(house.record(&extension, &self.dialled())),
         }
     }
 
-    /// Checks the records, and that each agent's talk time is the agent's own part. The first agent
-    /// has talked for so long.
+    /// Checks the CDRs, and that each agent is credited only with their own talk time. `talk_time` is the first
+    /// agent's, as measured at the phone.
     fn check(self, house: &House, talked: Duration) {
         let (agent, extension) = (self.own("a"), self.own(AGENT));
         let record = house.record(&self.own(CUSTOMER), &self.own(QUEUE));

@@ -31,7 +31,7 @@ impl Protocol {
         }
     }
 
-    /// The requests that the manual promises, sorted.
+    /// The requests documented in the manual, sorted.
     pub fn documented(self) -> Vec<String> {
         let (page, header, others) = match self {
             Self::Ami => ("integrators/ami.md", "| Action |", &[][..]),

@@ -25,22 +25,22 @@ pub const USER_PASSWORD: &str = "violet 电车 ladder";
 /// The length of the recorded prefix of the event stream.
 const EVENTS: usize = 150;
 
-/// Deliberate changes of responses: the fixture, its text, and today's.
+/// Deliberate response changes: the fixture, the recorded text and the current text.
 const CORRECTIONS: [(&str, &str, &str); 4] = [
     // A CDR shows the dialled number without its outside-line prefix.
     ("postcard", r#""to": "962340001""#, r#""to": "62340001""#),
-    // `sl_words` is prose for people.
+    // `sl_words` is human-readable prose.
     ("postcard", "without those who gave up", "except those abandoned"),
     ("level-1", "without those who gave up", "except those abandoned"),
     // The list of recordings fills in this optional field. The recorded WAV file has 9,600 samples.
     ("level-1", r#""length_ms": null"#, r#""length_ms": 1200"#),
 ];
 
-/// A temporary directory in a network of its own. Commands run in it, so their paths are relative.
+/// A temporary directory in an isolated network. Commands run in it, so their paths are relative.
 pub struct Fixture {
     format: String,
     folder: TempDir,
-    /// The environment that sets the programs' wall clock.
+    /// The environment that sets the binaries' wall clock.
     clock: Vec<(String, String)>,
     _network: Network,
 }
@@ -69,12 +69,12 @@ impl Fixture {
         fixture
     }
 
-    /// Programs that start from now on see this RFC 3339 time, which keeps advancing.
+    /// Processes started from now on see this RFC 3339 time, which keeps advancing.
     pub fn set_clock(&mut self, time: &str) {
         let time: Timestamp = time.parse().expect("an RFC 3339 time");
         let offset_s = time.as_second() - Timestamp::now().as_second();
         self.clock = Clock::real(self.folder.path()).environment().into();
-        // `Clock` itself only moves ahead.
+        // `FakeClock` itself can only jump forward.
         self.clock.push(("CLOCK_AHEAD_S".to_owned(), offset_s.to_string()));
     }
 
@@ -217,7 +217,7 @@ pub fn registered(extension: &str) -> Phone {
     phone
 }
 
-/// Sends a JSON request as a page of node 1 would, and asserts that it succeeds.
+/// Sends a JSON request as node 1's web UI would, and asserts that it succeeds.
 pub fn send(method: &str, path: &str, token: Option<&str>, body: &Value) {
     let mut request = ureq::http::Request::builder()
         .method(method)
@@ -254,7 +254,7 @@ pub fn response(api: &Api, path: &str) -> Value {
     }
 }
 
-/// Collects the places where `new` lacks a value of `old`. Objects may have gained fields.
+/// Collects the paths at which `new` lacks a value of `old`. Objects may have gained fields.
 fn differences(at: &str, old: &Value, new: &Value, found: &mut Vec<String>) {
     match (old, new) {
         (Value::Object(old), Value::Object(fields)) => {

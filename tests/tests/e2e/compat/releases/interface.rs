@@ -1,4 +1,4 @@
-//! An inventory of the public interface, read from the built programs and a running node.
+//! An inventory of the public interface, read from the built binaries and a running node.
 //!
 //! JSON fields are listed by their path in a request or response, so renaming a schema changes nothing.
 

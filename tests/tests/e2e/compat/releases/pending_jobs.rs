@@ -1,4 +1,4 @@
-//! Work that a release left pending is completed, once.
+//! Jobs that a release left pending run exactly once.
 
 use std::sync::mpsc::{Receiver, channel};
 
@@ -64,7 +64,7 @@ fn level_2_pending_jobs_run() {
     }
 }
 
-/// Accepts everything, and passes on each request and e-mail as text.
+/// Accepts everything, and forwards each request and e-mail to the channel as text.
 fn serve_providers() -> Receiver<String> {
     let (sender, received) = channel();
     for address in ["127.0.0.87:8000", "127.0.0.88:8000"] {

@@ -1,4 +1,4 @@
-//! Records a fixture: runs two days of a small contact centre on a release's programs, and saves what they stored.
+//! Records a fixture: runs two days of a small contact centre on a release's binaries, and saves what they stored.
 
 mod calls;
 mod conversations;
@@ -87,7 +87,7 @@ fn record(format: &str) {
     }
 }
 
-/// Only this day has an archive, so that a deletion from it on the next stays pending.
+/// Only the first day has an archive, so that a deletion from it on the second day stays pending.
 fn first_day(fixture: &Fixture) {
     fixture.node_file("n1", 1);
     fixture.run("mkdir", "site n1/archive");

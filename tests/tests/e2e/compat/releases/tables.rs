@@ -15,14 +15,14 @@ const EMPTY: [(&str, &str); 5] = [
     ("leftover", "a failed node's legs, until their BYE is answered"),
 ];
 
-/// The further tables that are empty from level 3 on.
+/// Additional tables that are empty from level 3 on.
 pub const EMPTY_FROM_LEVEL_3: [(&str, &str); 3] = [
     ("attachment_chunk", "only level 2 stores content in rows"),
     ("dead_letter", "only level 2 stores dead letters apart from jobs"),
     ("quarantine", "needs a panic, which only a debug build can inject"),
 ];
 
-/// The further tables that a restore empties.
+/// Additional tables that a restore empties.
 pub const NOT_RESTORED: [(&str, &str); 2] = [
     ("reply", "deduplicates the retries of the old cluster's nodes"),
     ("subscription", "phones subscribe again at the new cluster"),

@@ -76,7 +76,7 @@ impl Campaign {
         assert!(next.is_some(), "the dialer stalled: {}", status(cluster));
     }
 
-    /// Works off the list, and asserts that every lead was dialled once and reached an agent.
+    /// Waits for the list to drain, and asserts that every lead was dialled once and reached an agent.
     pub fn finish(self, cluster: &Apart) {
         within_time(DEADLINE, || (status(cluster)["left"] == 0).then_some(()));
         let calls = self.carrier.calls();

@@ -1,5 +1,5 @@
-//! Callers and agents during the upgrade: callers who keep their positions in a queue without
-//! agents, agents who stay as they are, and agents who sign in and out.
+//! Callers and agents during the upgrade: callers who keep their positions in an unstaffed queue, agents whose state
+//! must not change, and agents who sign in and out.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::{Duration, Instant};
@@ -12,9 +12,9 @@ use strowger_tests::poll::{DEADLINE, eventually, within_time};
 
 use crate::failover::chaos::load::AGENT_HZ;
 
-/// The number of the queue without agents.
+/// The unstaffed queue's number.
 pub const WAITED_FOR: &str = "5009";
-/// Agents who stay as they are: paused, signed out, ready at a device, ready at a phone.
+/// Agents whose state must not change: paused, signed out, ready at a device, ready at a phone.
 const STEADY: [&str; 4] = ["k001", "k002", "k003", "a1"];
 /// The agent who signs in and out by command, and the one who does so by feature code.
 const BY_COMMAND: &str = "k004";
@@ -39,7 +39,7 @@ pub struct Centre {
     turn: usize,
 }
 
-/// The address of these phones. Those of the load have lower ones.
+/// These phones' address. The load generator uses lower ones.
 fn address() -> IpAddr {
     phones_at(15)
 }
@@ -89,8 +89,8 @@ impl Centre {
         }
     }
 
-    /// Checks that callers keep their positions, agents their states, and that agents can sign in
-    /// and out at every node. Returns what went wrong.
+    /// Checks that callers keep their positions, that agents keep their states, and that agents can sign in and out on
+    /// every node. Returns the failures.
     pub fn look(&mut self, cluster: &Apart) -> Vec<String> {
         let mut wrong = Vec::new();
         for waiter in &self.waiters {
@@ -130,7 +130,7 @@ impl Centre {
         wrong
     }
 
-    /// A phone registers through every address.
+    /// Registers a phone through every service address.
     pub fn register(&self, cluster: &Apart) {
         for server in &self.servers {
             let status = self.registers.register(*server, 600);
@@ -139,7 +139,7 @@ impl Centre {
         }
     }
 
-    /// An agent signs in and serves the waiting callers in order. Returns what went wrong.
+    /// Signs in an agent, who must serve the waiting callers in order. Returns the failures.
     pub fn serve(&self, cluster: &Apart) -> Vec<String> {
         for waiter in &self.waiters {
             waiter.call.audio().watch_for(AGENT_HZ);
@@ -160,7 +160,7 @@ impl Centre {
         wrong
     }
 
-    /// The callers who waited, and how long.
+    /// Each caller's number and wait time.
     pub fn waited(&self) -> impl Iterator<Item = (&str, Duration)> {
         self.waiters.iter().map(|waiter| {
             let served = waiter.call.audio().watched_at();
@@ -170,7 +170,7 @@ impl Centre {
     }
 }
 
-/// The waiting callers in order, as a node shows them.
+/// The waiting callers in order, as a node reports them.
 fn places_at(cluster: &Apart, node: u8) -> Option<Vec<String>> {
     let mut calls = cluster.api(node).list("/v1/calls")?;
     calls.retain(|call| call["to"] == WAITED_FOR);
@@ -181,7 +181,7 @@ fn places_at(cluster: &Apart, node: u8) -> Option<Vec<String>> {
     whole.then(|| places.into_iter().map(|(_, from)| from).collect())
 }
 
-/// The agents who stay as they are, as a node shows them.
+/// The rows of the [`STEADY`] agents, as a node reports them.
 fn steady(cluster: &Apart, node: u8) -> Option<Vec<Value>> {
     let rows = cluster.api(node).list("/v1/agents")?;
     let one = |id: &&str| {
@@ -192,8 +192,7 @@ fn steady(cluster: &Apart, node: u8) -> Option<Vec<Value>> {
     STEADY.iter().map(one).collect()
 }
 
-/// Sends a node a command for the agent who signs in and out by command. Returns an error, if
-/// any.
+/// Sends `node` a command for the [`BY_COMMAND`] agent. Returns an error, if any.
 fn command(cluster: &Apart, node: u8, kind: &str) -> Option<String> {
     let body = json!({ "id": "duty", "type": kind, "agent": BY_COMMAND });
     let answer = cluster.api(node).post("/v1/commands", &body);
@@ -201,7 +200,7 @@ fn command(cluster: &Apart, node: u8, kind: &str) -> Option<String> {
     (!done).then(|| format!("{kind} at node {node}: {answer:?}"))
 }
 
-/// Checks that every node shows the agent in this state. Returns an error, if any.
+/// Checks that every node reports the agent in this state. Returns an error, if any.
 fn is_everywhere(cluster: &Apart, agent: &str, state: &str) -> Option<String> {
     let everywhere = within_time(DEADLINE, || {
         let mut nodes = cluster.numbers();

@@ -1,4 +1,4 @@
-//! Web chats during the upgrade. Each side repeats a message on the next node until it is acknowledged.
+//! Web chats during the upgrade. Each side retries a message on the next node until it is acknowledged.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -14,11 +14,11 @@ use strowger_tests::poll::{DEADLINE, eventually};
 
 use crate::failover::chaos::load::agents_device;
 
-/// One on each node, and as many as an agent handles at once.
+/// One visitor per node, which also equals an agent's chat capacity.
 const VISITORS: usize = 3;
 const AGENT: &str = "c001";
 const PAUSE: Duration = Duration::from_millis(200);
-/// Unless it is `interruptible`, a chat shows its agent as talking, which the checks take for a stuck call.
+/// Unless it is `interruptible`, a chat shows its agent as talking, which the checks would mistake for a stuck call.
 const ACCOUNT: &str = r#"
 [[chat]]
 name = "support"

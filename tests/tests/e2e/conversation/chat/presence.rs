@@ -1,4 +1,4 @@
-//! Presence, typing and pictures over the public protocols, with the two sides on different nodes.
+//! Presence, typing indicators and images over the public protocols, with the two sides on different nodes.
 
 use std::time::Instant;
 
@@ -28,7 +28,7 @@ fn presence_crosses_nodes_and_does_not_flap_in_a_failover() {
     let agent = || third.list("/v1/agents").expect("a survivor").remove(0);
     eventually(DEADLINE, "the agent chats", || (agent()["chats"] == 1).then_some(()));
 
-    // Both clients return later than their usual timeouts allow.
+    // Both clients reconnect later than their default timeouts allow.
     cluster.kill(leader);
     let (killed, mut stream) = (Instant::now(), None);
     eventually(DEADLINE, "the grace period ends", || {

@@ -38,7 +38,7 @@ fn a_quota_pauses_the_campaign(cluster: &Cluster, provider: &Provider) {
     provider.run("rm quota");
     eventually(DEADLINE, "all are reached", || campaign().filter(|campaign| campaign["reached"] == 8));
     assert_eq!(provider.sent().len(), 8);
-    // The first refusal replaces the session.
+    // The first rejection starts a new SMTP session.
     provider.run(r#"test "$(xargs <logins)" = 'relay relay'"#);
     doctor(cluster, "fine");
     expect_in(cluster, "email", "deferred", "queued");

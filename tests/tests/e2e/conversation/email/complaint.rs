@@ -1,5 +1,5 @@
-//! A complaint over three days, worked in Chromium. A night passes as a restart with a later clock, because
-//! conversation timers ignore a step of a running cluster's clock.
+//! A three-day complaint, handled in Chromium. Each night is simulated by a restart with a later clock, because
+//! conversation timers ignore clock steps in a running cluster.
 
 use std::path::Path;
 use std::sync::LazyLock;
@@ -153,7 +153,7 @@ fn await_in_view(page: &mut Browser, selector: &str) {
     eventually(DEADLINE, &format!("{selector} is in view"), || (page.run(&script) == true).then_some(()));
 }
 
-/// A reply to a sent mail, above its quotation.
+/// Builds a reply to a sent e-mail, above the quoted original.
 fn answer(from: &str, parent: &Value, text: &str) -> String {
     format!(
         "From: {from}\nTo: support@example.com\nSubject: Re: {SUBJECT}\nMessage-ID: <{}@example.org>\n\

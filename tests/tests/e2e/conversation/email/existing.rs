@@ -42,7 +42,7 @@ fn old_mail_becomes_history_across_a_failover() {
     cluster.kill(node_number(&actor["node"]).expect("placed"));
     provider.deliver(mail("pills", "X-Spam-Flag: YES\n", "cheap"));
     provider.deliver(mail("vip", "", "urgent"));
-    // The history dates "recent" by its `Date`, since it has no `Received`.
+    // The history import dates "recent" by its `Date` header, since it has no `Received`.
     let done = import_when(&cluster, |one| one["state"] == "done");
     assert_eq!(json!([done["imported"], done["expired"], done["failed"]]), json!([OLD_MAILS, 2, 0]));
 

@@ -38,7 +38,7 @@ impl Provider {
         Self::start_on(Cluster::start)
     }
 
-    /// The same with another kind of cluster.
+    /// Like [`Self::start`], with another cluster constructor.
     pub fn start_on(cluster: fn(&str) -> Cluster) -> (Cluster, Self) {
         succeed(Command::new(programs::repository().join("packaging/setup.sh")).arg("imap"));
         let cluster = cluster("basic.toml");
@@ -74,7 +74,7 @@ impl Provider {
         Server::start(self.directory.path(), &command, "127.0.0.1:1144")
     }
 
-    /// Kills Dovecot with its sessions.
+    /// Kills Dovecot and its sessions.
     pub fn stop_imap(&mut self) {
         if let Some(mut child) = self.dovecot.take() {
             let _ = killpg(Pid::from_raw(child.id().cast_signed()), Signal::SIGKILL);

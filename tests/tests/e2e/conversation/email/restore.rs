@@ -1,4 +1,4 @@
-//! A restored cluster repeats no mail, and does not import that of erased people again.
+//! A restored cluster resends no mail, and does not re-import the mail of erased people.
 
 use serde_json::Value;
 use strowger_tests::channel_failover;
@@ -67,7 +67,7 @@ fn a_restore_repeats_no_mail_and_keeps_erasures() {
         Some(texts()).filter(|all| all.contains("may have been answered"))
     });
     assert!(imported.contains("where is my order") && !imported.contains("forget me"), "{imported}");
-    // The outbox is in order, so a repeated mail would precede this auto-reply.
+    // The outbox is ordered, so a resent mail would precede this auto-reply.
     provider.deliver(mail("carl", "", "after the restore"));
     expect_recipients(&provider, &["lead", "once", "anna", "bob", "carl"]);
     succeed(cli("restore resume all"));

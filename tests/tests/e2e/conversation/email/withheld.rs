@@ -28,7 +28,7 @@ fn withheld_mail_arrives_late_and_deleted_mail_stays_deleted() {
     eventually(DEADLINE, "SW1020 is raised", || has_alarm().filter(|is| *is));
     assert_eq!(messages(&cluster).len(), 1);
 
-    // The successor has only the cursor.
+    // The restarted actor has only the cursor.
     post(&cluster, "/v1/actors/connector/email:support/crash", &json!({}));
     provider.run("rm empty-3 hidden-4");
     provider.deliver(mail("anna", "", "last"));

@@ -23,7 +23,7 @@ fn gateways_send_receive_and_report_delivery() {
     install("kannel");
     let mut port = 0;
     let (cluster, smsc) = start(|smsc| {
-        // Only here is the test in the cluster's network namespace, where reservations count.
+        // The port must be reserved here: only inside this closure is the test in the cluster's network namespace.
         port = free_port();
         let (common, mock) = (format!("user = 'pbx'\ninside = true\ncallback_url = '{ORIGIN}'"), smsc.control.base());
         vec![

@@ -40,7 +40,7 @@ fn texts_are_exchanged_billed_and_survive_a_failover() {
     acknowledged_parts_survive_their_node(&mut cluster, &smsc);
     smsc.script(number, &json!([0]));
     eventually(DEADLINE, "the successor continues the text", || {
-        // Refused, unless the node died during a probe and left the text unknown.
+        // The retry is refused unless the node crashed during a probe and left the message's status unknown.
         cluster.command(&["interaction", "retry", &id, "1"]);
         (smsc.submitted("to", number).len() > 1).then_some(())
     });
@@ -109,7 +109,7 @@ fn a_conversation_is_reported_and_billed(cluster: &Cluster, smsc: &Smsc) {
 }
 
 fn receipts_match_every_part_in_every_id_form(cluster: &Cluster, smsc: &Smsc) {
-    // The emoji would straddle the 67th unit.
+    // The emoji would straddle the part boundary after 67 UTF-16 code units.
     let parts = ["中".repeat(66), "😀文本结束".to_owned()];
     for (account, number) in [("main", "+8613800138001"), ("decimal", "+8613800138002"), ("hex", "+8613800138003")] {
         send(cluster, account, number, &parts.concat());
@@ -187,7 +187,7 @@ fn acknowledged_parts_survive_their_node(cluster: &mut Cluster, smsc: &Smsc) {
 }
 
 impl Remote for Smsc {
-    /// Alternates between single texts with an id, and two parts without one.
+    /// Alternates between single-part messages with an id, and two-part messages without one.
     fn send(&mut self, n: usize, text: &str) -> Result<(), String> {
         let from = format!("+86138001{:04}0", n % CUSTOMERS);
         let is_acknowledged = if n.is_multiple_of(2) {

@@ -1,4 +1,5 @@
-//! Twilio: opt-out signals, MMS, the validity period and faults in receipts. `gateways` runs these on its cluster.
+//! Twilio: opt-out signals, MMS, the validity period and errors in delivery receipts. `gateways` runs these on its
+//! cluster.
 
 use serde_json::{Value, json};
 use strowger_tests::cluster::Cluster;

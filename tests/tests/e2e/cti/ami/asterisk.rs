@@ -111,7 +111,7 @@ pub fn read(name: &str) -> String {
 
 type Scenario = fn(&mut Client, &Phones);
 
-/// Checks the trace, and returns all messages.
+/// Runs every scenario, compares the result with `trace.txt`, and returns all messages received.
 fn compare(name: &str, client: &mut Client, phones: &Phones) -> Vec<Message> {
     let scenarios: [(&str, Scenario); 9] = [
         ("inbound, redirected", inbound),
@@ -143,7 +143,8 @@ fn await_hangups(client: &mut Client) {
     }
 }
 
-/// Causes the events that the trace lacks. Their order differs, so only their headers are compared.
+/// Triggers the events that the trace does not cover. Their order differs from Asterisk's, so only their headers are
+/// compared.
 fn remaining_events(client: &mut Client, phones: &Phones) -> Vec<Message> {
     client.list("PJSIPShowEndpoints");
     client.list("ExtensionStateList");
@@ -278,8 +279,8 @@ fn header<'m>(message: &'m Message, name: &str) -> &'m str {
     message.get(name).map(String::as_str).filter(|value| !value.is_empty()).unwrap_or("-")
 }
 
-/// The ordered events, each channel's life, and the messages of the responses, with ids replaced by numbers. Asterisk
-/// runs a thread per channel, so state, bridge and hangup events have no fixed order across channels.
+/// Renders the ordered events, each channel's lifecycle and the response messages, with IDs replaced by indices.
+/// Asterisk runs a thread per channel, so state, bridge and hangup events have no fixed order across channels.
 pub fn trace(log: &[Message]) -> String {
     let channels: Vec<&Message> = log.iter().filter(|message| header(message, "event") == "Newchannel").collect();
     let alias = |value: &str| match channels.iter().position(|new| new["channel"] == value || new["uniqueid"] == value)

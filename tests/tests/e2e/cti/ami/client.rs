@@ -20,7 +20,7 @@ pub struct Client {
     output: Box<dyn Write>,
     input: Receiver<Message>,
     child: Option<Child>,
-    /// Messages that nothing has waited for yet.
+    /// Messages that no wait has matched yet.
     unclaimed: Vec<Message>,
     /// Everything received.
     pub log: Vec<Message>,
@@ -123,7 +123,7 @@ impl Client {
         })
     }
 
-    /// Takes the log, and forgets unclaimed events.
+    /// Takes the log and discards unmatched events.
     pub fn take(&mut self) -> Vec<Message> {
         self.unclaimed.clear();
         std::mem::take(&mut self.log)

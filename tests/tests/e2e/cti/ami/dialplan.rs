@@ -1,4 +1,4 @@
-//! What a connector for FreePBX reads: dial contexts, and the phone that rings.
+//! Dial contexts and the ringing extension, as FreePBX connectors expect them.
 
 use std::net::IpAddr;
 

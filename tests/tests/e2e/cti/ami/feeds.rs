@@ -1,4 +1,4 @@
-//! What reporting and capture tools get from overlapping calls: the `queue_log` and HEP.
+//! `queue_log` exports and HEP capture with overlapping calls.
 
 use std::collections::BTreeMap;
 use std::net::UdpSocket;
@@ -47,7 +47,7 @@ fn exports_append_in_order_and_hep_joins_the_legs() {
 
     assert_eq!(first + &run(&format!("queue log --from {cut}")), whole);
     assert!(run(&format!("queue log --from {cut} --whole-calls --names")).contains("|Ann|CONNECT|"));
-    // Its notices on stderr share the channel.
+    // The follower's stderr notices arrive on the same channel, so skip lines without a `|`.
     for line in whole.lines() {
         let followed = follower.wait_for_line(line, |printed| printed.contains('|').then(|| printed.to_owned()));
         assert_eq!(followed, line);

@@ -1,5 +1,5 @@
-//! The header set of every event and list item. `fixtures/ami/headers.txt` has Asterisk's, and the manual must name
-//! whatever Strowger sends differently.
+//! The header set of every event and list item. `fixtures/ami/headers.txt` records Asterisk's, and the manual must
+//! document every difference in Strowger's.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use strowger_tests::manual;
 use super::asterisk::read;
 use super::client::Message;
 
-/// A complete block is written as `PREFIX<name>`. Its first header reveals the prefix.
+/// A complete header block is abbreviated as `PREFIX<name>`. The prefix is detected from the block's first header.
 const BLOCKS: [(&str, &str); 2] = [
     (
         "<channel>",
@@ -22,7 +22,7 @@ const BLOCKS: [(&str, &str); 2] = [
     ),
 ];
 
-/// By event. A header that only some instances have ends in `?`.
+/// Header names by event. A header present in only some instances is suffixed with `?`.
 type HeaderSets = BTreeMap<String, BTreeSet<String>>;
 
 pub fn check_asterisk(log: &[Message]) {

@@ -1,4 +1,4 @@
-//! What a DMCC application registers for: call-type monitors, routing and the system status.
+//! DMCC registrations: call-type monitors, routing and system status.
 
 use std::time::Duration;
 

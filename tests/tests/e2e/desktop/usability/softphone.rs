@@ -1,4 +1,4 @@
-//! A softphone call outlives its page.
+//! A softphone call survives page reloads and tab changes.
 
 use std::time::Duration;
 

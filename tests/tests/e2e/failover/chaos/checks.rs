@@ -1,4 +1,4 @@
-//! Properties that must hold after every fault, and at the end.
+//! Invariants that must hold after every fault and at the end of a run.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +17,7 @@ pub struct Checks {
     pub lost_calls: usize,
     pub records_lost: usize,
     pub records_doubled: usize,
-    /// The ids of the records read last, in order.
+    /// The IDs of the most recently read CDRs, in order.
     records: Vec<String>,
     figures: BTreeMap<String, u64>,
     served: usize,
@@ -25,12 +25,12 @@ pub struct Checks {
 }
 
 impl Checks {
-    /// Checks all properties after the cluster has recovered from a fault.
+    /// Checks all invariants after the cluster has recovered from a fault.
     pub fn after_fault(&mut self, cluster: &Apart, load: &mut Load, clients: &Clients, what: &str) {
         self.after(cluster, load, || clients.judge(cluster), what);
     }
 
-    /// The same, with further findings.
+    /// Checks all invariants, and adds the failures that `extra_checks` returns.
     pub fn after(&mut self, cluster: &Apart, load: &mut Load, find: impl FnOnce() -> Vec<String>, what: &str) {
         let before = self.wrong.len();
         self.calls(load);
@@ -89,7 +89,7 @@ impl Checks {
         self.served = served.len();
     }
 
-    /// Records are only added, and all nodes have them in the same order.
+    /// CDRs are append-only, and all nodes have them in the same order.
     fn records(&mut self, cluster: &Apart) {
         for number in cluster.numbers() {
             let Some(rows) = cluster.api(number).cdrs() else {
@@ -107,7 +107,7 @@ impl Checks {
         }
     }
 
-    /// Figures are consistent and never fall.
+    /// Queue stats add up and never decrease.
     fn figures(&mut self, cluster: &Apart) {
         let Some(rows) = cluster.any_api().list("/v1/figures") else {
             return self.wrong.push("no figures".to_owned());
@@ -132,7 +132,7 @@ impl Checks {
         }
     }
 
-    /// No agent is busy with a call that is over.
+    /// No agent is stuck on a call that has ended.
     fn agents(&mut self, cluster: &Apart) {
         let mut stuck = Vec::new();
         let free = within_time(PATIENCE, || {
@@ -152,7 +152,7 @@ impl Checks {
         }
     }
 
-    /// After all have hung up: each call has left one record.
+    /// After all calls have ended, each has exactly one CDR.
     pub fn at_the_end(&mut self, cluster: &Apart, sums: &Sums) {
         let rows = cluster.any_api().cdrs().unwrap_or_default();
         let mut of_call: BTreeMap<String, usize> = BTreeMap::new();

@@ -1,10 +1,8 @@
-//! Clients of the HTTP interface: they write and read registers at changing nodes, and record
-//! the answers.
+//! HTTP API clients that read and write registers on random nodes and record the history, for linearizability checking.
 //!
-//! A register is the pause reason of an agent who serves no queue: each write has a different
-//! word. A node answers reads from the state that it has applied, which may be old. So a reader
-//! first writes to a register of its own, and counts only reads that show its own word as well:
-//! those are at least as new as its write.
+//! A register is the pause reason of an agent who serves no queue; every write uses a unique value. A node serves reads
+//! from its applied state, which may be stale. So a reader first writes a marker to its private register, and counts
+//! only reads that also show the marker: those are at least as recent as that write.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -24,15 +22,15 @@ use super::PATIENCE;
 
 /// The registers that all clients write.
 const SHARED: [&str; 2] = ["k001", "k002"];
-/// Clients; the register of each is `k01n`.
+/// The number of clients, each with a private register.
 const CLIENTS: usize = 3;
-/// How long a reader waits for its own word.
+/// How long a reader waits for its marker to appear.
 const LOOK: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(40);
-/// Agents who serve the queue, and how many of them sign in and out. The others stay.
+/// The agents who serve the queue, and how many of them sign in and out. The rest stay signed in.
 const AGENTS: u64 = 6;
 const RESTLESS: u64 = 3;
-/// Pause between two changes of that kind.
+/// Delay between sign-in and sign-out commands.
 const DUTY_PAUSE: Duration = Duration::from_millis(300);
 
 #[derive(Default)]
@@ -41,13 +39,13 @@ struct Told {
     acknowledged: usize,
     unknown: usize,
     refused: usize,
-    /// Words that were surely not written.
+    /// Values that were definitely not written.
     refusals: BTreeSet<String>,
     reads: usize,
     rounds: usize,
     /// Writes of unknown outcome that took effect in a later round.
     late: usize,
-    /// The answers to commands that sign agents in and out.
+    /// Sign-in and sign-out operations, by agent.
     duty: BTreeMap<String, Vec<Operation>>,
     signings: usize,
 }
@@ -64,10 +62,9 @@ pub struct Clients {
     shared: Arc<Shared>,
     threads: Vec<JoinHandle<()>>,
     known: Mutex<[String; SHARED.len()]>,
-    /// Writes of earlier rounds whose outcome is unknown and which have not been read: they may
-    /// still take effect.
+    /// Writes from earlier rounds whose outcome is unknown and that no read has observed. They may still take effect.
     open: Mutex<[Vec<Operation>; SHARED.len()]>,
-    /// The same for commands of the last round that sign agents in and out.
+    /// Likewise for the previous round's sign-in and sign-out commands.
     late_duty: Mutex<BTreeMap<String, Vec<Operation>>>,
     /// Whether each agent was signed in at the end of the last round.
     on_duty: Mutex<BTreeMap<String, String>>,
@@ -128,8 +125,8 @@ impl Clients {
         }
     }
 
-    /// Ends a round after the cluster has recovered. The answers of this round, and the present
-    /// state of all nodes, must be possible for a single register. Then the next round begins.
+    /// Ends a round after the cluster has recovered, and starts the next. The round's history, together with the
+    /// current state of all nodes, must be linearizable. Returns the failures.
     pub fn judge(&self, cluster: &Apart) -> Vec<String> {
         self.shared.rest.store(true, Ordering::SeqCst);
         let all_rest = || (*lock(&self.shared.resting) == CLIENTS + 1).then_some(());
@@ -172,8 +169,8 @@ impl Clients {
             let (late, unseen): (Vec<_>, Vec<_>) = std::mem::take(&mut open[n]).into_iter().partition(is_read);
             told.late += late.len();
             open[n] = unseen;
-            // A write that was never read may have happened at any time, or never: it explains
-            // nothing.
+            // An unacknowledged write that no read observed may have happened at any time or never, so it is left out
+            // of this round's history.
             operations.retain(|one| {
                 let unseen = one.ended.is_none() && !is_read(one);
                 if unseen {
@@ -181,7 +178,7 @@ impl Clients {
                 }
                 !unseen
             });
-            // A write whose outcome nobody was told may take effect between the readings of two nodes.
+            // A write of unknown outcome may take effect between the reads from two nodes.
             let is_settled = operations.iter().chain(&late).all(|one| one.ended.is_some());
             operations.extend(late);
             if let Err(why) = history::check(&known[n], &operations) {
@@ -206,8 +203,8 @@ impl Clients {
         wrong
     }
 
-    /// An agent who was told to be signed in, or out, must be so at every node. An agent who is
-    /// signed out at the end of the present call counts as signed out.
+    /// Every node must reflect the agent's sign-in and sign-out commands. An agent whose sign-out is deferred until the
+    /// end of the current call counts as signed out.
     fn judge_duty(&self, cluster: &Apart, agent: &str, told: &[Operation]) -> Option<String> {
         let mut on_duty = lock(&self.on_duty);
         let before = on_duty.get(agent).cloned().unwrap_or(duty_word(true));
@@ -246,9 +243,8 @@ impl Clients {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Wrote {
     Yes,
-    /// Surely not: nothing was sent to the log.
+    /// Definitely not applied: nothing was proposed to the log.
     No,
-    /// The outcome is unknown.
     Perhaps,
 }
 
@@ -262,8 +258,7 @@ fn write(api: &Api, agent: &str, word: &str) -> Wrote {
     }
 }
 
-/// The shared registers, read together with the reader's own word; `None` if that does not
-/// appear in time.
+/// Reads the shared registers once the reader's marker is visible; `None` on timeout.
 fn read(api: &Api, agent: &str, word: &str) -> Option<[String; SHARED.len()]> {
     within_time(LOOK, || {
         let agents = api.list("/v1/agents")?;
@@ -280,7 +275,7 @@ fn read(api: &Api, agent: &str, word: &str) -> Option<[String; SHARED.len()]> {
     })
 }
 
-/// Counts the clients that pause. False when all is over.
+/// Blocks while the clients are paused, and maintains the count of paused clients. Returns false on shutdown.
 fn takes_turn(shared: &Shared, rests: &mut bool) -> bool {
     while !shared.stop.load(Ordering::SeqCst) {
         if !shared.rest.load(Ordering::SeqCst) {
@@ -315,7 +310,7 @@ fn sign_in_and_out(shared: &Shared, mut dice: Dice) {
         let answer = dice.pick(&shared.apis).post("/v1/commands", &body);
         let ended = match answer.map(|answer| answer.status) {
             Ok(200) => Some(Instant::now()),
-            // Refused because it is so already, or for want of a majority.
+            // Refused because the agent is already in that state, or because there is no quorum.
             Ok(409 | 503) => continue,
             Ok(_) | Err(_) => None,
         };

@@ -1,4 +1,4 @@
-//! Nodes that were declared down, and whether the fault gave a reason for it.
+//! Checks that every node-down declaration is explained by the injected fault.
 
 use std::collections::BTreeSet;
 
@@ -11,18 +11,18 @@ use super::faults::Expected;
 /// A leader logs this before it proposes `NodeDown`.
 const DECLARING: &str = "declaring a node down";
 
-/// The deaths so far.
+/// The node-down declarations so far.
 #[derive(Default)]
 pub struct Deaths {
-    /// Lines of the logs that have been judged.
+    /// Log lines already checked.
     judged: BTreeSet<String>,
     pub declared: usize,
-    /// Of these, the nodes that the fault did not touch, or only for a moment.
+    /// Declarations of nodes that the fault affected only briefly or not at all.
     pub false_deaths: usize,
 }
 
 impl Deaths {
-    /// Judges the deaths since the last call. Returns what was wrong.
+    /// Checks the declarations since the last call. Returns the failures.
     pub fn judge(&mut self, cluster: &Apart, expected: &Expected) -> Vec<String> {
         let mut dead = BTreeSet::new();
         let mut wrong = Vec::new();
@@ -44,7 +44,7 @@ impl Deaths {
     }
 }
 
-/// The whole lines of all logs that declare a node down.
+/// The complete log lines, from all nodes, that declare a node down.
 fn declarations(cluster: &Apart) -> Vec<String> {
     let mut lines = Vec::new();
     for number in cluster.numbers() {

@@ -1,4 +1,4 @@
-//! The faults of the nodes.
+//! Node and network fault injection.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -13,12 +13,11 @@ use strowger_tests::poll::eventually;
 use super::PATIENCE;
 use super::load::Load;
 
-/// No node may be declared down for a pause or a cut of this length.
+/// A pause or partition up to this long must not get a node declared down.
 const MOMENT: Duration = Duration::from_millis(200);
-/// A machine that is gone for this long must have been declared down.
+/// A host that is powered off for this long must be declared down.
 const NOTICED: Duration = Duration::from_secs(3);
 
-/// Kinds of faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Class {
     Kill,
@@ -39,8 +38,8 @@ pub enum Class {
 }
 
 impl Class {
-    /// Cut links, pauses and vanished machines: nothing tells the other nodes of them. A class that
-    /// stands here twice is drawn twice as often.
+    /// Link cuts, pauses and power losses, of which peers get no notification. A class listed twice is drawn twice as
+    /// often.
     const UNANNOUNCED: [Self; 10] = [
         Self::Vanished,
         Self::Vanished,
@@ -81,23 +80,22 @@ impl Class {
     }
 }
 
-/// One fault. It is drawn beforehand, so it does not depend on the behaviour of the cluster.
+/// A fault. It is generated up front, so it does not depend on the cluster's behaviour.
 pub struct Fault {
     class: Class,
-    /// The affected nodes: a minority, except in the class that loses the majority.
+    /// The affected nodes: a minority, except for `MajorityLost`.
     nodes: Vec<u8>,
-    /// How long it lasts.
     lasts: Duration,
-    /// The other node, for faults between two.
+    /// The peer node, for faults between two nodes.
     other: u8,
 }
 
-/// The deaths that a fault explains, by the ids of the nodes.
+/// The node-down declarations that a fault allows and requires, by node ID.
 #[derive(Default)]
 pub struct Expected {
     pub may_die: BTreeSet<u64>,
     pub must_die: BTreeSet<u64>,
-    /// A short pause or cut took longer than [`MOMENT`], because this machine was busy.
+    /// A short pause or partition exceeded [`TOLERATED_OUTAGE`] because the test machine was loaded.
     pub is_overlong: bool,
 }
 
@@ -114,7 +112,7 @@ impl fmt::Display for Fault {
 }
 
 impl Fault {
-    /// The fault with this `number`, counted from 1. Two of three are unannounced.
+    /// Generates fault `number`, counted from 1. Two of three are unannounced.
     pub fn draw(number: usize, nodes: u8, dice: &mut Dice) -> Self {
         let class = if number.is_multiple_of(3) { *dice.pick(&Class::OTHERS) } else { *dice.pick(&Class::UNANNOUNCED) };
         let minority = u64::from((nodes - 1) / 2);
@@ -133,7 +131,7 @@ impl Fault {
         let other = draw();
         let ms = match class {
             Class::Silence => dice.between(200, 6_000),
-            // The rest of a `MOMENT` is for waking up, and for the commands that mend the link.
+            // The rest of `TOLERATED_OUTAGE` is margin for waking up and for the commands that restore the link.
             Class::ShortPause => dice.between(120, 195),
             Class::ShortCut => dice.between(120, 180),
             Class::Kill | Class::Vanished | Class::Membership => dice.between(200, 4_000),
@@ -147,7 +145,7 @@ impl Fault {
         self.class
     }
 
-    /// Lets the fault happen and pass, while the load goes on.
+    /// Injects the fault and recovers from it, while the load keeps running.
     pub fn befall(&self, cluster: &mut Apart, load: &mut Load) -> Expected {
         let mut touched: BTreeSet<u64> = self.nodes.iter().map(|node| cluster.id(*node)).collect();
         let mut expected = Expected::default();
@@ -249,7 +247,7 @@ impl Fault {
         }
     }
 
-    /// Separates the nodes of the fault from all others, or joins them again.
+    /// Partitions the affected nodes from all others, or heals the partition.
     fn split(&self, cluster: &Apart, apart: bool) {
         let others = cluster.numbers().filter(|number| !self.nodes.contains(number));
         for other in others {
@@ -268,7 +266,7 @@ fn drain(cluster: &Apart, node: u8, load: &mut Load) {
     let command = |words: &[&str]| {
         eventually(PATIENCE, "the node is drained, or is not any more", || {
             let (code, _, err) = cluster.command(&[&["node"], words].concat());
-            // Calls that begin or end at this moment are waited for below.
+            // Calls in setup or teardown at this moment are waited for below.
             (code == 0 || err.contains("SW0913")).then_some(())
         });
     };
@@ -277,7 +275,7 @@ fn drain(cluster: &Apart, node: u8, load: &mut Load) {
         load.goes_on(Duration::from_millis(200));
         let calls = cluster.any_api().list("/v1/calls")?;
         let stays = |call: &Value| {
-            // Callers of the queue call again all the time.
+            // Queue callers redial constantly, so ignore them.
             node_number(&call["node"]) == Some(cluster.id(node)) && call["to"] != "5008"
         };
         (!calls.iter().any(stays)).then_some(())

@@ -1,8 +1,7 @@
-//! The load during faults: calls that talk, callers who wait for an agent, and agents who serve
-//! them.
+//! The load during faults: connected calls, queued callers and the agents who answer them.
 //!
-//! The phones count: a call is lost if an end is told that it is over although neither party
-//! hung up, or if an end hears nothing any more.
+//! Loss is measured at the phones: a call is lost if a leg is disconnected although neither party hung up, or if a leg
+//! stops receiving audio.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -23,37 +22,37 @@ use super::PATIENCE;
 const CALLER_HZ: u32 = 440;
 const TALK_HZ: u32 = 620;
 pub const AGENT_HZ: u32 = 700;
-/// An end that sends audio was heard within this time.
+/// A leg has audio if it received a packet within this time.
 const HEARD: Duration = Duration::from_millis(500);
-/// Calls that ended this long ago have been counted and are deleted.
+/// Calls that ended this long ago have been counted and are pruned.
 const KEPT: Duration = Duration::from_secs(60);
 /// How long a caller waits for an answer before trying another node.
 const ANSWER: Duration = Duration::from_secs(3);
-/// An agent has served a caller after this many packets of audio, and hangs up if none arrive.
+/// An agent hangs up after receiving this many RTP packets, or after `SILENCE_TIMEOUT`.
 const SERVED_PACKETS: u64 = 75;
 const SILENT: Duration = Duration::from_secs(20);
 
-/// The device of the extensions that talk.
+/// The device behind the called extensions.
 pub fn talk_device() -> SocketAddr {
     (phones_at(0), 6_060).into()
 }
 
-/// The device of all agents.
+/// The device behind all agents' extensions.
 pub fn agents_device() -> SocketAddr {
     (phones_at(1), 6_060).into()
 }
 
-/// A call that talks until this test hangs up.
+/// A call that stays connected until the test hangs up.
 pub struct Talk {
     pub number: String,
     pub ends: [Call; 2],
 }
 
-/// A caller of the queue who was answered.
+/// A queue caller whose call was answered.
 #[derive(Clone)]
 pub struct Served {
     pub from: String,
-    /// True if the caller heard an agent, and the call was not cut off.
+    /// The caller received an agent's audio, and the call was not dropped.
     pub well: bool,
     pub what: String,
     /// The start and end of the call.
@@ -64,7 +63,7 @@ pub struct Served {
 #[derive(Default)]
 pub struct Sums {
     pub talked: Vec<String>,
-    /// How long each call talked, according to its caller.
+    /// Each call's talk time, as measured by the caller.
     pub lasted: BTreeMap<String, Duration>,
     pub served: Vec<Served>,
     pub refused: usize,
@@ -86,22 +85,22 @@ pub struct Load {
     servers: Vec<SocketAddr>,
     wanted: usize,
     dice: Dice,
-    /// They take turns, since an extension may have only 100 calls at once.
+    /// Used round-robin, since an extension is limited to 100 concurrent calls.
     talkers: [Phone; 3],
     device: Phone,
-    /// Locked while its calls are examined, so that none is deleted meanwhile.
+    /// Locked while its calls are inspected, so that none is pruned meanwhile.
     agents: Arc<Mutex<Phone>>,
     next: usize,
     pub talks: Vec<Talk>,
-    /// Calls hung up during this fault. Their other ends must still be told.
+    /// Calls hung up during this fault, whose other leg must still be disconnected.
     pub leaving: Vec<Talk>,
     pub sums: Sums,
-    /// Callers of the queue pause before they call again.
+    /// While set, queue callers do not redial.
     resting: Arc<AtomicBool>,
     stop: Arc<AtomicBool>,
     queue: Arc<Mutex<Sums>>,
     callers: Vec<JoinHandle<()>>,
-    /// All stop calling.
+    /// Stops the agent thread.
     done: Arc<AtomicBool>,
     server: JoinHandle<()>,
 }
@@ -111,8 +110,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Load {
-    /// Starts this many talking calls, and this many callers who call the queue again and again,
-    /// through any of these addresses.
+    /// Starts `calls` connected calls, and `callers` threads that call the queue in a loop, through any of `servers`.
     pub fn start(servers: &[SocketAddr], calls: usize, callers: usize, dice: &mut Dice) -> Self {
         let answer = |after: u64| Policy::Answer { after: Duration::from_millis(after), talk: None };
         let device = Phone::at(talk_device(), "all", "", TALK_HZ);
@@ -155,7 +153,7 @@ impl Load {
         load
     }
 
-    /// Makes new calls until enough are talking.
+    /// Places calls until the target number is connected.
     pub fn fill(&mut self) {
         while self.talks.len() < self.wanted {
             let talk = eventually(PATIENCE, "a new call is answered", || self.call());
@@ -166,7 +164,7 @@ impl Load {
             let heard = || talk.is_heard().then_some(());
             eventually(PATIENCE, "both ends of a new call are heard", heard);
         }
-        // If calls are ending, check those first.
+        // Do not prune while ending calls are still unchecked.
         if self.leaving.is_empty() {
             let agents = lock(&self.agents);
             for phone in self.talkers.iter().chain([&self.device, &*agents]) {
@@ -197,21 +195,20 @@ impl Load {
         Some(Talk { number, ends })
     }
 
-    /// Gaps count from now on for the next fault.
+    /// Tops up the calls and resets gap measurement for the next fault.
     pub fn begin_fault(&mut self) {
         self.fill();
         self.count_anew();
     }
 
-    /// Gaps count from now on.
+    /// Restarts gap measurement.
     pub fn count_anew(&self) {
         for talk in &self.talks {
             talk.ends.iter().for_each(|end| end.audio().reset());
         }
     }
 
-    /// Makes a call through each address, which is answered, talks and ends. Returns what went
-    /// wrong.
+    /// Places a call through each address, checks its audio and hangs up. Returns the failures.
     pub fn come_and_go(&mut self) -> Vec<String> {
         let mut wrong = Vec::new();
         let mut came = Vec::new();
@@ -231,13 +228,13 @@ impl Load {
         wrong
     }
 
-    /// The talking ends that do not hear the other.
+    /// A failure message for each connected call without two-way audio.
     pub fn misses(&self) -> Vec<String> {
         self.talks.iter().for_each(Talk::forget);
         self.talks.iter().flat_map(Talk::misses).collect()
     }
 
-    /// Lets time pass, in which some calls are hung up.
+    /// Waits for `duration`, hanging up a few calls at random meanwhile.
     pub fn goes_on(&mut self, lasts: Duration) {
         let until = Instant::now() + lasts;
         while Instant::now() < until {
@@ -254,13 +251,13 @@ impl Load {
         }
     }
 
-    /// How long each end of a talking call has heard nothing since the fault began, in ms.
+    /// The longest audio gap on each leg of the connected calls since the fault began, in ms.
     pub fn gaps(&self) -> Vec<f64> {
         let ends = self.talks.iter().flat_map(|talk| &talk.ends);
         ends.map(|end| end.audio().counts().gap_max.as_secs_f64() * 1_000.0).collect()
     }
 
-    /// Agents who heard two callers at once, among the calls still stored.
+    /// Reports agents who were connected to two callers at once, among the calls not yet pruned.
     pub fn doubles(&self) -> Vec<String> {
         let mut of_agent: BTreeMap<String, Vec<(Instant, Instant)>> = BTreeMap::new();
         let now = Instant::now();
@@ -286,7 +283,7 @@ impl Load {
         doubles
     }
 
-    /// Hangs up all calls and waits until all ends are told. [`Load::go_on`] lets them call again.
+    /// Hangs up all calls and waits until every leg is disconnected. [`Load::resume`] restarts the load.
     pub fn rest(&mut self, cluster: &Apart) {
         self.resting.store(true, Ordering::Relaxed);
         let talks = std::mem::take(&mut self.talks);
@@ -299,20 +296,20 @@ impl Load {
             }
         }
         talks.iter().for_each(|talk| self.sums.note(talk));
-        // A caller who is in the queue now is served first.
+        // Callers who are already queued are served first, hence the longer timeout.
         eventually(3 * PATIENCE, "no call is left", || {
             let calls = cluster.any_api().list("/v1/calls")?;
             calls.is_empty().then_some(())
         });
     }
 
-    /// All call again after a pause.
+    /// Restarts the load after a pause.
     pub fn go_on(&mut self) {
         self.resting.store(false, Ordering::Relaxed);
         self.fill();
     }
 
-    /// Hangs up all calls for good.
+    /// Hangs up all calls and stops the load.
     pub fn finish(mut self, cluster: &Apart) -> Sums {
         self.stop.store(true, Ordering::Relaxed);
         self.rest(cluster);
@@ -328,7 +325,7 @@ impl Load {
         sums
     }
 
-    /// The callers of the queue so far.
+    /// The queue callers answered so far.
     pub fn served(&self) -> Vec<Served> {
         let queue = lock(&self.queue);
         queue.served.clone()
@@ -336,7 +333,7 @@ impl Load {
 }
 
 impl Sums {
-    /// Notes how long a finished call talked.
+    /// Records the talk time of an ended call.
     pub fn note(&mut self, talk: &Talk) {
         let view = talk.ends[0].view();
         if let (Some(answered), Some(ended)) = (view.answered, view.ended) {
@@ -346,12 +343,12 @@ impl Sums {
 }
 
 impl Talk {
-    /// Resets the counts of both ends.
+    /// Discards the audio received so far on both legs.
     fn forget(&self) {
         self.ends.iter().for_each(|end| end.audio().forget());
     }
 
-    /// A message if an end does not hear the other's tone.
+    /// A failure message if either leg does not receive the other's tone.
     fn misses(&self) -> Option<String> {
         let hears = |(end, hz): (&Call, u32)| {
             let heard = || end.audio().hears(hz).then_some(());
@@ -372,7 +369,7 @@ impl Talk {
     }
 }
 
-/// The user part of the number for which an incoming call arrived.
+/// The Request-URI user part of an incoming call.
 fn called(end: &Call) -> String {
     let start = end.peer_message().start;
     let user = start.split("sip:").nth(1);
@@ -380,7 +377,7 @@ fn called(end: &Call) -> String {
     user.unwrap_or_default().to_owned()
 }
 
-/// The agents hang up after they have served a caller.
+/// Hangs up each agent call once its caller has been served.
 fn serve(agents: &Mutex<Phone>, done: &AtomicBool) {
     while !done.load(Ordering::Relaxed) {
         std::thread::sleep(Duration::from_millis(50));
@@ -395,7 +392,7 @@ fn serve(agents: &Mutex<Phone>, done: &AtomicBool) {
     }
 }
 
-/// Calls the queue again and again, each time with another number.
+/// Calls the queue in a loop, each time from a different number.
 fn call_the_queue(
     lane: usize,
     servers: &[SocketAddr],

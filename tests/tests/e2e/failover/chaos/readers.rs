@@ -1,5 +1,5 @@
-//! Readers of the event stream, which change from node to node with a cursor. No event is ever
-//! missing or doubled for them, and all nodes send the same.
+//! Event stream readers that switch between nodes, resuming from a cursor. They must never miss an event or receive a
+//! duplicate, and all nodes must send the same events.
 
 use std::collections::hash_map::DefaultHasher;
 use std::fmt;
@@ -19,12 +19,12 @@ use super::PATIENCE;
 const READERS: usize = 3;
 /// A cursor before the oldest event.
 const OLDEST: &str = "0";
-/// Pause after a node did not answer.
+/// Backoff after a failed connection attempt.
 const DEAD: Duration = Duration::from_millis(20);
-/// The longest time that a reader stays at one node, in ms.
+/// The longest time that a reader stays connected to one node, in ms.
 const STAY_MS: u64 = 4_000;
 
-/// The events that a reader has read.
+/// The events that a reader has received.
 #[derive(Default)]
 struct Seen {
     /// The position of each event, and a hash of its contents.
@@ -54,11 +54,11 @@ impl Seen {
         self.last = Some(text.to_owned());
     }
 
-    /// Reads at one node until `enough`, or until the stream ends.
+    /// Reads from one node until `should_stop` returns true or the stream ends.
     fn read(&mut self, api: &Api, mut enough: impl FnMut(&Self, Option<&Value>) -> bool) {
         let from = self.last.clone().unwrap_or_else(|| OLDEST.to_owned());
         let Ok(mut stream) = api.events(&from) else {
-            // A dead node.
+            // The node is down.
             return std::thread::sleep(DEAD);
         };
         self.attached += 1;
@@ -74,7 +74,7 @@ impl Seen {
 }
 
 impl Seen {
-    /// Reads on up to this event.
+    /// Reads up to the event at position `last`.
     fn read_to(&mut self, api: &Api, last: (u64, u32)) {
         let began = Instant::now();
         let is_there = |seen: &Self| seen.events.last().is_some_and(|seen| seen.0 >= last);
@@ -126,8 +126,7 @@ impl Readers {
         Self { stop, threads }
     }
 
-    /// Lets all readers read to the end, and compares their events with those that every node sends
-    /// from the first event on.
+    /// Lets all readers catch up, and compares their events with each node's full stream.
     pub fn finish(self, cluster: &Apart) -> Summary {
         self.stop.store(true, Ordering::Relaxed);
         let readers = self.threads.into_iter();

@@ -1,5 +1,5 @@
-//! The site is changed again and again, and sometimes rolled back, under calls that talk,
-//! waiting callers and agents at work. No call is cut off, and no figure is reset.
+//! Repeated site config changes and occasional rollbacks, under connected calls, queued callers and busy agents. No
+//! call is dropped, and no queue counter is reset.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -15,18 +15,17 @@ use super::checks::Checks;
 use super::load::Load;
 use super::{PATIENCE, any_seed, asked, site};
 
-/// Changes between two checks.
 const ROUND: usize = 25;
-/// How many of a hundred changes are rollbacks.
+/// The percentage of changes that are rollbacks.
 const TAKEN_BACK: u64 = 10;
-/// How far back a rollback may go: such versions are still stored.
+/// How many versions a rollback may go back; versions this recent are still stored.
 const BACK_MAX: u64 = 20;
 
-/// The site with random additions and changes. Each number gives a different one.
+/// The site config with random additions and changes. Each `number` gives a different config.
 fn drawn(number: usize, dice: &mut Dice) -> Site {
     let [ring, wrap, wait] = [(5, 15), (0, 2), (0, 60)].map(|(low, high)| dice.between(low, high));
     let mut drawn = site(3).text().to_owned();
-    // The queue in which callers wait and agents work.
+    // The queue that carries the load.
     let main = drawn.find("name = \"main\"").expect("the queue");
     let (before, own) = drawn.split_at(main);
     let own = own.replacen("ring_s = 10", &format!("ring_s = {ring}"), 1).replacen(
@@ -55,10 +54,9 @@ fn drawn(number: usize, dice: &mut Dice) -> Site {
     drawn
 }
 
-/// The results of the changes.
 struct Changed {
     versions: usize,
-    /// How long each took, in ms.
+    /// The latency of each change.
     took: Vec<f64>,
 }
 
@@ -66,7 +64,7 @@ fn version(cluster: &Apart) -> Option<u64> {
     cluster.any_api().get("/v1/site").ok()?.json["version"].as_u64()
 }
 
-/// Changes the site a number of times.
+/// Applies one round of changes.
 fn change(cluster: &Apart, file: &Path, dice: &mut Dice, changed: &mut Changed) {
     for _ in 0..ROUND {
         let text = drawn(changed.versions, dice);
@@ -134,8 +132,7 @@ fn run(changes: usize, calls: usize, seed: u64) {
     assert!(cluster.panics().is_empty(), "{:#?}", cluster.panics());
 }
 
-/// The figures of the queue count all callers since the first version of the site, as the
-/// records do.
+/// The queue's `offered` counter must match the CDRs, that is, count every caller since the first site version.
 fn counted(cluster: &Apart, checks: &mut Checks) {
     let api = cluster.any_api();
     let mut seen = (0, 0);
@@ -155,7 +152,7 @@ fn counted(cluster: &Apart, checks: &mut Checks) {
     }
 }
 
-/// The short run that belongs to every change.
+/// The short run, for checking every change.
 #[test]
 #[ignore = "make test-long PART=failover"]
 fn changes_of_the_site_disturb_no_call() {

@@ -32,7 +32,7 @@ use crate::conversation::sms::install;
 const SURVIVOR: u8 = 3;
 const MINUTE: Duration = Duration::from_secs(60);
 const DOWNTIME_MS_MAX: u64 = 10_000;
-/// The first quarter of a run is its warm-up. In a shorter run than this, caches are still filling after it.
+/// The first quarter of a run is warm-up. In runs shorter than this, caches are still filling after the warm-up.
 const GROWTH_CHECK_MINUTES: usize = 30;
 
 #[test]
@@ -71,7 +71,7 @@ struct Soak {
 
 impl Soak {
     fn start(seed: u64) -> Option<(Self, Traffic)> {
-        // Downloads need the host's network, which the cluster's start leaves.
+        // Downloads need the host's network, and starting the cluster moves the test into another namespace.
         let [_, smpp] = ["imap", "smpp"].map(install);
         let base = site(3)
             .text()
@@ -105,7 +105,7 @@ impl Soak {
         Some((soak, traffic))
     }
 
-    /// Runs all traffic, and drains it. Returns the survivor's heap in each minute.
+    /// Runs all traffic and drains it. Returns the survivor's heap size for each minute.
     fn run(&mut self, traffic: &mut Traffic, minutes: usize) -> Vec<f64> {
         self.load.go_on();
         let samples = traffic.during(|| (0..minutes).map(|_| self.minute()).collect());

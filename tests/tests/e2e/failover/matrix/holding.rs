@@ -1,4 +1,4 @@
-//! A hold that has outlived its node is ended.
+//! Resuming a held call after a failover.
 
 use strowger_tests::apart::site::Takeover;
 use strowger_tests::phone::Call;
@@ -7,8 +7,8 @@ use strowger_tests::poll::{DEADLINE, eventually};
 use super::Scene;
 
 impl Scene {
-    /// The other party may hear its music again before the holder's re-INVITE is over. So the holder waits until it
-    /// knows the next owner, and tries again after a 491, as phones do (RFC 3261 §14.1).
+    /// The held party's music may restart before the holder's re-INVITE has completed. So the holder waits for the new
+    /// owner's media address, and retries after a 491, as phones do (RFC 3261 §14.1).
     pub(super) fn resume(&self, holder: &Call) {
         if matches!(self.takeover, Takeover::Reinvite) {
             let told = holder.wait(DEADLINE, |view| view.peer_audio.is_some_and(|at| at.ip() != self.dying.ip()));

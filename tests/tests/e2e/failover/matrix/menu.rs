@@ -1,4 +1,4 @@
-//! A call in a menu.
+//! A call in an IVR menu.
 
 use strowger_tests::cluster::GREETING_HZ;
 use strowger_tests::poll::DEADLINE;

@@ -1,4 +1,4 @@
-//! States of calls that are passed on after a word with the colleague, or parked.
+//! Attended transfer and call park states.
 
 use std::time::Instant;
 
@@ -8,8 +8,7 @@ use strowger_tests::cluster::MUSIC_HZ;
 use strowger_tests::poll::DEADLINE;
 
 impl Scene {
-    /// Two phones talk through the dying node; the called one holds, and asks a colleague through
-    /// another node.
+    /// Connects two phones through the victim. The callee then holds, and consults a colleague through another node.
     fn asks(&self, from: &str, called: &str, colleague: &str) -> Begun {
         let mut begun = self.talks(from, called);
         assert_eq!(begun.calls[1].hold(), Some(200));
@@ -24,7 +23,7 @@ impl Scene {
     }
 }
 
-/// Connects the caller with the colleague.
+/// Completes the attended transfer, connecting the caller to the colleague.
 fn connect(begun: &mut Begun) {
     let asks = &begun.calls[1];
     assert_eq!(asks.refer_to(&begun.calls[2]), Some(202), "{:?}", asks.view());
@@ -32,7 +31,7 @@ fn connect(begun: &mut Begun) {
     begun.calls[2].ended(DEADLINE).expect("the other call is over");
 }
 
-/// The party on hold is at a node that lives, and the colleague is asked through the dying one.
+/// The held call is on a surviving node, and the consultation goes through the victim.
 fn asks_there(scene: &Scene) -> Begun {
     let caller = scene.phone("1097", CALLER_HZ);
     let [asks, asked] = ["1098", "1099"].map(|user| scene.phone(user, OTHER_HZ));
@@ -76,7 +75,7 @@ pub(super) const ROWS: [Row; 5] = [
             }
             answered.hang_up();
             waits.ended(DEADLINE).expect("the caller is told");
-            // The talk is in the record of the other call.
+            // The talk time is in the other call's CDR.
             None
         },
         records: &["answered"],

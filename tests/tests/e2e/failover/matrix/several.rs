@@ -1,4 +1,4 @@
-//! States of calls in which more than two take part, a supervisor listens, or a recording runs.
+//! Conference, monitoring and recording states.
 
 use std::net::SocketAddr;
 
@@ -12,12 +12,12 @@ use crate::media::mixes::{all_hear, hears_only};
 
 /// The tone of a third party.
 const THIRD_HZ: u32 = 880;
-/// Those who meet in the conference room, with their tones.
+/// The conference participants, with their tones.
 const ROOM: [(&str, u32); 5] =
     [("1083", CALLER_HZ), ("1084", OTHER_HZ), ("1085", THIRD_HZ), ("1070", 1_040), ("1071", 1_330)];
 
 impl Scene {
-    /// Two phones talk through the dying node, and a third one is asked by the called one.
+    /// Connects two phones through the victim. The callee then consults a third party.
     fn three(&self, [from, called, third]: [&str; 3]) -> Begun {
         let mut begun = self.talks(from, called);
         let asked = self.phone(third, THIRD_HZ);
@@ -32,7 +32,6 @@ impl Scene {
     }
 }
 
-/// All three hear each other.
 fn all_talk(begun: &Begun) {
     let tones = [CALLER_HZ, OTHER_HZ, THIRD_HZ];
     let parties: Vec<_> = begun.calls.iter().zip(tones).collect();
@@ -46,14 +45,13 @@ fn enters(phone: &Phone, at: SocketAddr) -> Call {
     call
 }
 
-/// All five in the room hear each other.
 fn all_in_the_room_talk(begun: &Begun) {
     let tones = ROOM.iter().map(|(_, hz)| *hz);
     let parties: Vec<_> = begun.calls.iter().zip(tones).collect();
     all_hear(&parties);
 }
 
-/// The first one is in the room at the dying node. Of the others, some come through a living one.
+/// The first participant joins through the victim. The others alternate between a survivor and the victim.
 fn in_a_room(scene: &Scene) -> Begun {
     let phones = ROOM.map(|(user, hz)| scene.phone(user, hz));
     let first = enters(&phones[0], scene.dying);
@@ -67,7 +65,7 @@ fn in_a_room(scene: &Scene) -> Begun {
     begun
 }
 
-/// Two talk through the dying node, and only the called one hears the supervisor.
+/// A call through the victim, with a supervisor whispering to the callee.
 fn with_a_whisper(scene: &Scene) -> Begun {
     let mut begun = scene.talks("1086", "1087");
     let supervisor = scene.phone("1088", THIRD_HZ);
@@ -94,7 +92,7 @@ fn is_whispered_to(begun: &Begun) {
     hears_only(ear, &[CALLER_HZ, OTHER_HZ], &[THIRD_HZ]);
 }
 
-/// The recording of the call from 1089 runs.
+/// Waits until the call from 1089 is being recorded.
 fn is_recorded(scene: &Scene) {
     eventually(DEADLINE, "the talk is recorded", || {
         let calls = scene.cluster.any_api().list("/v1/calls")?;
@@ -103,7 +101,7 @@ fn is_recorded(scene: &Scene) {
     });
 }
 
-/// Two talk through the dying node, at a number whose calls are recorded.
+/// A call through the victim to a number that is always recorded.
 fn with_a_recording(scene: &Scene) -> Begun {
     let (caller, called) = (scene.phone("1089", CALLER_HZ), scene.phone("1040", OTHER_HZ));
     answers(&called);
@@ -174,7 +172,7 @@ pub(super) const ROWS: [Row; 4] = [
         meanwhile: nothing,
         after: |scene, begun| {
             all_in_the_room_talk(begun);
-            // Somebody who leaves still finds the others.
+            // A participant who rejoins reaches the same conference.
             begun.calls[4].hang_up();
             begun.calls[4] = enters(&begun.phones[4], scene.living);
             all_in_the_room_talk(begun);

@@ -1,11 +1,11 @@
-//! The site of the takeover matrix.
+//! The site config for the failover matrix.
 
 use std::net::SocketAddr;
 
 use strowger_tests::apart::site::{Site, Takeover};
 use strowger_tests::apart::{moving, service};
 
-/// The queues. Each has one agent with an extension.
+/// Each queue's number, its only agent, and that agent's extension.
 const QUEUES: [(&str, &str, &str); 6] = [
     ("4001", "a1", "1003"),
     ("4002", "a2", "1004"),
@@ -15,18 +15,17 @@ const QUEUES: [(&str, &str, &str); 6] = [
     ("4007", "a7", "1025"),
 ];
 
-/// The lines of a site file for a queue with callbacks.
+/// Site config keys for a queue with callbacks.
 const CALLS_BACK: &str = "callback_key = \"1\"\ncallback_attempts = 3\n\
     callback_pause_s = 10\ncallback_first = \"FIRST\"\n";
 
-/// A menu that waits long for a key.
+/// A menu with a long DTMF timeout.
 const MENU: &str = "[[extension]]\nrange = \"1090\"\n\n\
     [[number]]\nnumber = \"4011\"\ntarget = \"menu:main\"\npublic = true\n\n\
     [[menu]]\nname = \"main\"\nplay = \"hello.wav\"\nkeys = {1 = \"extension:1090\"}\n\
     wait_s = 60\ntries = 10\notherwise = \"hang_up\"\n";
 
-/// The site with all queues, a menu, a parking place, a conference room, a number whose calls are
-/// recorded, and opening hours.
+/// The site with all queues, a menu, a parking slot, a conference room, a recorded number and opening hours.
 pub(super) fn site(takeover: Takeover) -> Site {
     let services: fn(u8) -> SocketAddr = match takeover {
         Takeover::Address => moving,

@@ -29,7 +29,7 @@ endpoint = strowger
 match = 127.0.0.0/29
 ";
 
-/// The last digit of an extension switches ECM.
+/// The last digit of the extension turns ECM on or off.
 const DIAL_PLAN: &str = "[fax]
 exten => _0X.,1,Answer()
  same => n,Set(FAXOPT(ecm)=${EXTEN:-1})

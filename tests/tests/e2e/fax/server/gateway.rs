@@ -23,7 +23,7 @@ pub enum Media {
 pub struct Gateway {
     /// Answers T.38 offers with 488.
     pub rejects_t38: bool,
-    /// Our re-INVITEs, by second of the call.
+    /// The re-INVITEs to send, by seconds into the call.
     pub reinvites: Vec<(u32, Media)>,
     /// The final responses to our INVITEs.
     pub responses: Vec<Message>,
@@ -118,7 +118,7 @@ impl Gateway {
         Message::parse(&buffer[..length])
     }
 
-    /// False at the end of the call.
+    /// Returns false when the call has ended.
     fn handle(&mut self, message: Message) -> bool {
         let t38 = fax_of(&message.body).map(|address| (Media::T38, address));
         let remote = t38.or_else(|| Some((Media::Audio, audio_of(&message.body)?.0)));

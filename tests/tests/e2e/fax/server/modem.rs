@@ -1,4 +1,4 @@
-//! The child process by itself: document conversion, and two modems back to back in simulated time.
+//! The fax child process in isolation: document conversion, and two modems back to back in simulated time.
 
 use std::os::unix::net::UnixDatagram;
 use std::time::Duration;
@@ -28,7 +28,7 @@ impl Line {
         }))
     }
 
-    /// Runs until one side exits or the time is up, then hangs up.
+    /// Runs until one side exits or `seconds` elapse, then hangs up.
     fn run(self, seconds: u32, stores: bool, is_lost: impl Fn(u32) -> bool) -> [Modem; 2] {
         let mut buffer = [0; MESSAGE_BYTES_MAX];
         let [(sender, a), (receiver, b)] = self.0;

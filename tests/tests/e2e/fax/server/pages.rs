@@ -14,7 +14,7 @@ fn shell(script: &str, input: &[u8]) -> TempDir {
     directory
 }
 
-/// The file `out` that a script makes of the file `in`.
+/// Runs a script on `input` as the file `in`, and returns the file `out`.
 pub fn filter(script: &str, input: &[u8]) -> Vec<u8> {
     fs::read(shell(script, input).path().join("out")).expect("its output")
 }

@@ -1,4 +1,4 @@
-//! The audio path of a bot, sample for sample, on simulated time.
+//! A bot's audio path, verified sample by sample in simulated time.
 
 use std::net::UdpSocket;
 use std::sync::mpsc::{Receiver, channel};

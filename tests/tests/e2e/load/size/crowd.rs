@@ -10,32 +10,32 @@ use super::share;
 
 /// SIPp writes its counts once a second.
 const LOOK: Duration = Duration::from_secs(1);
-/// If no count changes for this long, the calls that are left hang.
+/// If no counter changes for this long, the remaining calls are stuck.
 const STUCK: Duration = Duration::from_secs(60);
 
-/// The running SIPps. They end when this is dropped.
+/// The running SIPp instances; stopped on drop.
 pub struct Crowd {
     name: &'static str,
-    /// Each SIPp, and how many of its responses were reported.
+    /// Each instance, and how many of its responses have been reported.
     sipps: Vec<(Running, usize)>,
-    /// The 99th percentile of each part, ms.
+    /// The p99 response time of each phase.
     p99_ms: Vec<f64>,
     began: Instant,
 }
 
 impl Crowd {
-    /// Starts one SIPp for each server. `make` gets the position of the server, and its share of `rate`.
+    /// Starts one SIPp per server. `make` receives the server's index and its share of `rate`.
     pub fn start(name: &'static str, servers: &[SocketAddr], rate: u32, make: impl Fn(u32, u32) -> Sipp) -> Self {
         let one = |node: u32| (make(node, share(rate, node).len() as u32).start(), 0);
         Self { name, sipps: (0..servers.len() as u32).map(one).collect(), p99_ms: Vec::new(), began: Instant::now() }
     }
 
-    /// Waits until so many have begun, or until no further one does.
+    /// Waits until this many calls have started, or progress stalls.
     pub fn wait_for(&self, begun: u64) {
         self.wait(|counts| counts.created >= begun);
     }
 
-    /// How long the answers took that have come since this was last asked, ms.
+    /// The response times since the previous call, in ms.
     pub fn new_waits(&mut self) -> Vec<f64> {
         let mut took_ms = Vec::new();
         for (sipp, reported) in &mut self.sipps {
@@ -46,7 +46,7 @@ impl Crowd {
         took_ms
     }
 
-    /// Prints how long the answers since the last report took.
+    /// Prints the response times since the last report.
     pub fn report(&mut self) {
         let took_ms = self.new_waits();
         let [p50, p99, most] = [0.5, 0.99, 1.0].map(|share| quantile(&took_ms, share));
@@ -59,7 +59,7 @@ impl Crowd {
         );
     }
 
-    /// Waits until all are over. Returns how many there were.
+    /// Waits until all calls have ended. Returns their number.
     pub fn finish(self, wrong: &mut Vec<String>) -> u64 {
         let runs = || self.sipps.iter().any(|(sipp, _)| sipp.runs());
         self.wait(|_| !runs());
@@ -72,7 +72,7 @@ impl Crowd {
         counts.created
     }
 
-    /// Ends the SIPps, and prints the sums.
+    /// Stops the SIPp instances and prints the totals.
     pub fn stop(self, wrong: &mut Vec<String>) {
         let (name, counts) = (self.name, self.counts());
         println!(

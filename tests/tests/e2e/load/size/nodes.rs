@@ -1,4 +1,4 @@
-//! The resources of the three nodes in each part of a long run, and what is left of them afterwards.
+//! Resource usage of the three nodes in each phase of a long run, and leak checks afterwards.
 
 use std::path::Path;
 use std::process::Command;
@@ -10,38 +10,38 @@ use strowger_tests::usage;
 
 const NODES: [u64; 3] = [1, 2, 3];
 const MIB: f64 = 1_048_576.0;
-/// After this time everything is released: legs stay for 64 · T1.
+/// Everything is released within this time; legs linger for 64 · T1.
 const SETTLES: Duration = Duration::from_secs(90);
-/// In a shorter run the first parts pass before the tables of transactions are full, so memory is not judged.
+/// In a shorter run the transaction tables are still filling during the first phases, so memory growth is not checked.
 const JUDGED_AFTER: Duration = Duration::from_secs(180);
-/// Memory at the end may exceed that in the middle by this factor, and by this much. More counts as a leak.
+/// Memory at the end may exceed the mid-run value by this factor plus this amount. More counts as a leak.
 const GROWTH: f64 = 1.1;
 const GROWTH_MIB: f64 = 8.0;
-/// Connections that a node may have beyond those at its start: ours, and those to other nodes.
+/// Connections that a node may gain after its start: the test's, and those to other nodes.
 const CONNECTIONS: usize = 8;
 
-/// The nodes of a cluster, and what they used so far.
+/// Tracks the resource usage of a cluster's nodes.
 pub struct Nodes<'c> {
     cluster: &'c Cluster,
     nodes: Vec<Node>,
     began: Instant,
     reported: Instant,
-    /// Processor time of this program at the last report.
+    /// The test process's CPU time at the last report.
     own_cpu_ms: f64,
 }
 
 struct Node {
     number: u64,
     sockets_at_first: usize,
-    /// Processor time at the last report.
+    /// CPU time at the last report.
     cpu_ms: f64,
-    /// At the end of each part: allocated memory without the buffers and caches of the store and the messages
-    /// for ladders. These two have limits of their own, and may take hours to fill.
+    /// Allocated memory at the end of each phase, excluding the store's buffers and caches and the SIP ladder traces.
+    /// Both have their own limits, and may take hours to fill.
     memory_mib: Vec<f64>,
 }
 
 impl<'c> Nodes<'c> {
-    /// The nodes before any load.
+    /// Takes the baseline, before any load.
     pub fn of(cluster: &'c Cluster) -> Self {
         let node = |number| Node {
             number,
@@ -58,7 +58,7 @@ impl<'c> Nodes<'c> {
         }
     }
 
-    /// The first part begins now.
+    /// Starts the first phase.
     pub fn begin(&mut self) {
         (self.began, self.reported) = (Instant::now(), Instant::now());
         self.own_cpu_ms = usage::cpu_ms("self");
@@ -67,7 +67,7 @@ impl<'c> Nodes<'c> {
         }
     }
 
-    /// Prints the resources at the end of a part.
+    /// Prints resource usage at the end of a phase.
     pub fn report(&mut self, part: u32) {
         let took = std::mem::replace(&mut self.reported, Instant::now()).elapsed();
         let percent = |last: &mut f64, now: f64| (now - std::mem::replace(last, now)) / took.as_secs_f64() / 10.0;
@@ -103,7 +103,7 @@ impl<'c> Nodes<'c> {
         }
     }
 
-    /// Checks, after all `calls` are over, that each has its record and that nothing else is left of them.
+    /// After all `calls` have ended, checks that each has a CDR and that no resources have leaked.
     pub fn finish(self, calls: u64, wrong: &mut Vec<String>) {
         if self.began.elapsed() < JUDGED_AFTER {
             println!("the run is too short to judge whether memory grows");
@@ -128,7 +128,7 @@ impl<'c> Nodes<'c> {
         }
     }
 
-    /// The things that nodes still have, and do not need without calls.
+    /// Resources that the nodes still hold although no calls remain.
     fn left(&self) -> Vec<String> {
         let mut left = Vec::new();
         for node in &self.nodes {
@@ -148,7 +148,7 @@ impl<'c> Nodes<'c> {
         left
     }
 
-    /// Counts all call records, and those of answered calls. One page at a time is in memory.
+    /// Counts all CDRs and the answered ones, one page at a time to bound memory.
     fn records(&self) -> (u64, u64) {
         let api = self.cluster.api(1);
         let (mut all, mut answered, mut after) = (0, 0, String::new());
@@ -168,7 +168,8 @@ impl<'c> Nodes<'c> {
         self.logged("declaring a node down")
     }
 
-    /// Lines with this text in the logs of all nodes, rotated ones included. To parse them would take seconds.
+    /// Counts the lines containing `text` in all nodes' logs, including rotated ones. Uses grep because parsing them
+    /// would take seconds.
     fn logged(&self, text: &str) -> usize {
         let logs = NODES.map(|number| self.cluster.dir().join(format!("n{number}/log")));
         let (_, lines, _) = run(Command::new("grep").args(["-rhF", text]).args(logs));
@@ -177,7 +178,7 @@ impl<'c> Nodes<'c> {
 }
 
 impl Node {
-    /// Compares the least memory of the last three parts with the most of the third to fifth, since it varies.
+    /// Compares the minimum of the last three phases with the maximum of phases three to five, since memory fluctuates.
     fn growth(&self) -> Option<String> {
         let middle = self.memory_mib[2..5].iter().copied().fold(0.0, f64::max);
         let last = self.memory_mib.iter().rev().take(3).copied();
@@ -188,7 +189,7 @@ impl Node {
     }
 }
 
-/// NaN if the node does not answer.
+/// NaN if the node does not respond.
 fn metric(cluster: &Cluster, node: u64, name: &str) -> f64 {
     cluster.api(node).metric(name, &[]).unwrap_or(f64::NAN)
 }

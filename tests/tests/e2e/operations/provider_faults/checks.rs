@@ -17,7 +17,7 @@ macro_rules! ensure {
     };
 }
 
-/// The work stays queued with all its attempts, and one alarm quotes the provider.
+/// The work stays queued without using up attempts, and one alarm quotes the provider's error.
 pub fn paused(cell: &Provider, outage: Outage, snapshot: &Snapshot) -> Check {
     let items = snapshot.items(cell);
     // HTTP 500 makes each such action unknown, so none may be left to pause.
@@ -43,7 +43,7 @@ pub fn settled(cell: &Provider, snapshot: &Snapshot) -> Check {
     for (name, item) in &items {
         outcome(cell, name, item)?;
     }
-    // A fax that broke off and was redialled may be stored twice.
+    // An interrupted and redialled fax may be stored twice.
     let has_extra_fax = cell.kind.name == "fax" && items.len() > usize::from(ITEMS);
     ensure!(items.len() == usize::from(ITEMS) || has_extra_fax, "expected {ITEMS} items: {:?}", items.keys());
     let alarms = snapshot.alarms(cell.kind);
@@ -71,19 +71,19 @@ fn allowed_states(cell: &Provider, item: &str) -> &'static [State] {
     use Protocol::{Bot, Sip, Smpp, Smtp, Twilio};
     let is_at_most_once = cell.kind.name == CASE_ONCE;
     match (cell.fault, cell.kind.protocol) {
-        // Other items than the victim may be in flight too.
+        // Items other than the victim may be in flight too.
         (Fault::NodeKill, Smtp | Smpp | Twilio | Sip | Bot) => &[Done, Unknown],
         (Fault::NodeKill | Fault::Outage(Outage::InternalError), _) if is_at_most_once => &[Done, Unknown],
-        // HTTP 500 does not say whether the text was queued.
+        // HTTP 500 leaves it unknown whether the SMS was queued.
         (Fault::Outage(Outage::InternalError), Twilio) => &[Done, Unknown],
         _ if cell.victim().as_deref() != Some(item) => &[Done],
         (Fault::BadItem, _) if !cell.has_recovered() => &[Failed],
         (Fault::LostReply, Smtp | Smpp | Twilio) | (Fault::EmptySuccess, Twilio) => &[Unknown],
         (Fault::LostReply | Fault::Stall, _) if is_at_most_once => &[Unknown],
-        // A session that breaks off early has not reached its callee.
+        // A session that disconnects early has not reached its callee.
         (Fault::LostReply, Bot) => &[Failed],
         (Fault::Stall, Smtp | Smpp | Twilio) => &[Done, Unknown],
-        // The callee's phone rang, so the call may cost its attempt.
+        // The callee's phone rang, so the call may count as an attempt.
         (Fault::EmptySuccess, Sip) | (Fault::Stall, Bot) => &[Done, Failed],
         _ => &[Done],
     }

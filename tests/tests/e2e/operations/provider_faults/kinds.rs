@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use self::Protocol::{Bot, Messenger, S3, Sip, Smpp, Smtp, SpeechToText, Twilio, Webhook};
 use self::Source::{Campaign, Dialer, Job, Outbox};
 
-/// Items per kind: one for the fault, and the three that it takes to blame the provider.
+/// Items per kind: one for the fault, plus the three needed to attribute failures to the provider.
 pub const ITEMS: u8 = 4;
-/// The start of every recipient's number or address. The index of the item follows.
+/// The prefix of every recipient number or address, followed by the item index.
 pub const MARKER: &str = "49306234";
 /// The host of the node file's mail server.
 pub const RELAY: u8 = 104;
@@ -58,7 +58,7 @@ pub enum Source {
     Outbox,
     /// An agentless campaign.
     Campaign,
-    /// A campaign with agents, named after its `pace`.
+    /// A campaign with agents, named after its dialling mode.
     Dialer,
 }
 
@@ -172,7 +172,7 @@ impl Kind {
 
     fn campaign_sections(&self) -> String {
         let name = self.name;
-        // With a single attempt, a provider fault that spends one closes the task.
+        // With a single attempt, a provider fault that uses it up closes the task.
         let voice = format!(
             "trunk = '{name}'; caller_id = '+49305554000'; attempts = 1; pause_s = 60; calls_per_customer = 20"
         );
@@ -200,7 +200,7 @@ impl Kind {
         sections
     }
 
-    /// `keys` are separated by semicolons.
+    /// `settings` are separated by semicolons.
     fn section(&self, section: &str, keys: &str) -> String {
         format!("[[{section}]]\nname = '{}'\n{}\n", self.name, keys.replace("; ", "\n"))
     }

@@ -1,4 +1,4 @@
-//! What a faulty provider does with an item, whatever the protocol, and its record of that.
+//! Protocol-independent fault injection for a mock provider, and its request log.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard};
@@ -10,7 +10,7 @@ use super::kinds::{Kind, Protocol};
 pub const RETRY_AFTER: Duration = Duration::from_secs(3);
 const SLOW_RESPONSE: Duration = Duration::from_secs(2);
 
-/// The faults of a single item hit the first one that the provider sees: the victim.
+/// Single-item faults hit the first item that the provider receives: the victim.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
     Outage(Outage),
@@ -24,7 +24,7 @@ pub enum Fault {
     LostReply,
     /// The victim is accepted, and confirmed only at recovery.
     Stall,
-    /// The same, and a node dies meanwhile.
+    /// Like `Stall`, with a node killed meanwhile.
     NodeKill,
 }
 
@@ -33,10 +33,10 @@ pub enum Outage {
     /// Connections are refused; a carrier answers 503.
     Down,
     Throttled,
-    /// It begins after the first item.
+    /// Begins after the first item.
     OverQuota,
     ExpiredCredentials,
-    /// An error that does not say whose fault it is.
+    /// An error that could be caused by either the item or the provider.
     InternalError,
 }
 
@@ -84,7 +84,7 @@ impl Provider {
         }
     }
 
-    /// The outage in force.
+    /// The current outage, if any.
     pub fn outage(&self) -> Option<Outage> {
         match self.decide(&self.offers(), "") {
             Reply::Refuse(outage) => Some(outage),
@@ -99,7 +99,7 @@ impl Provider {
         reply
     }
 
-    /// The first half of [`Self::handle`], for calls: they stall after the answer.
+    /// The first half of [`Self::handle`]. Calls use it directly, because they stall only after the answer.
     pub fn accept(&self, item: &str, id: Option<&str>) -> Reply {
         let mut offers = self.offers();
         let reply = self.decide(&offers, item);
@@ -146,7 +146,7 @@ impl Provider {
         ids.len()
     }
 
-    /// An empty success is genuine only where the status is all that the protocol promises.
+    /// An empty success counts as a delivery only if the protocol needs nothing but the status.
     pub fn delivers(&self, reply: Reply) -> bool {
         use Protocol::{Messenger, Smpp, Smtp, Webhook};
         match reply {

@@ -1,4 +1,4 @@
-//! What the API tells an operator about each item.
+//! The state of each item as reported by the API.
 
 use std::collections::BTreeMap;
 
@@ -66,7 +66,8 @@ impl Snapshot {
         texts.filter(|what| what.contains(&target)).collect()
     }
 
-    /// The items that either side knows, by the provider's name for them. A job that is not listed claims to be done.
+    /// The items known to either the cluster or the provider, keyed by the provider's name for them. An unlisted job
+    /// counts as done.
     pub fn items(&self, cell: &Provider) -> BTreeMap<String, Item> {
         let kind = cell.kind;
         let mut items: BTreeMap<_, _> =

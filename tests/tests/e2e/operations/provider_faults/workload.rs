@@ -1,4 +1,4 @@
-//! A cluster with [`ITEMS`] items of every kind, made as users would make them.
+//! A cluster with [`ITEMS`] items of every kind, created through calls and the public API.
 
 use std::fs;
 use std::path::Path;
@@ -78,7 +78,7 @@ impl Workload {
             clock.leap(self.cluster.pid(node), 24 * usize::from(ITEMS));
         }
         let now = clock.now().plus(DAY_S * u64::from(ITEMS));
-        // A leap does not outlast its process.
+        // A clock jump does not survive a process restart.
         self.environment.extend(clock.moved_to(now).environment());
         eventually(PHASE_TIMEOUT, "cluster time follows the clock", || {
             let shown = self.cluster.api(1).get("/v1/clock").ok()?;
@@ -137,7 +137,7 @@ impl Workload {
     }
 }
 
-/// Completes the site, and returns the node file's settings.
+/// Appends the cells' sections to the site file and returns the node settings as environment variables.
 fn configure(directory: &Path, cells: &[Arc<Provider>]) -> Environment {
     let mut site = fs::read_to_string(directory.join(SITE)).expect("the fixture");
     site.extend(cells.iter().map(|cell| cell.kind.site_sections()));

@@ -1,4 +1,4 @@
-//! Two days on an outbound floor, run by a client's supervisor and checked against the carrier's log.
+//! Two days of outbound campaigns, run by a client's supervisor and checked against the carrier's log.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -21,7 +21,7 @@ const CAMPAIGNS: [(&str, &str, usize); 2] = [("renewals", "progressive", 100), (
 const BARRED: [&str; 5] = ["DNC", "Do Not Call", "SALE", "NI", "DC"];
 /// Leads per campaign in the first and in the cumulative file.
 const LEADS: [usize; 2] = [25, 32];
-/// No-answers of the first day that the second file closes.
+/// Leads that did not answer on day one and that the second file closes.
 const WITHDRAWN: [(usize, &str); 2] = [(17, "dnc"), (22, "SALE")];
 const AGENTS: [u8; 4] = [1, 2, 3, 4];
 
@@ -54,7 +54,7 @@ fn a_supervisor_runs_two_campaigns_through_a_node_kill() {
     floor.import(0, "--paused");
     floor.for_both("list resume NAME day0");
 
-    // Once every agent's call rings, no INVITE is between its commit and the wire.
+    // Once every agent's call is ringing, no INVITE is committed but still unsent.
     eventually(2 * DEADLINE, "every agent's call rings", || {
         floor.work(12);
         (floor.carrier.calls().len() == 12 + AGENTS.len()).then_some(())
@@ -113,7 +113,7 @@ impl Floor {
         eventually(DEADLINE, path, || self.supervisor.get(path).ok().filter(|answer| answer.status == 200)).json
     }
 
-    /// Loads tab-separated list downloads. The first lead comes again with the status `NEW`.
+    /// Imports tab-separated lead files. The first lead is repeated with the status `NEW`.
     fn import(&self, day: usize, options: &str) {
         for (name, _, first) in CAMPAIGNS {
             let mut lines = vec![
@@ -133,7 +133,7 @@ impl Floor {
         }
     }
 
-    /// The callees of the first `limit` calls react, and agents finish their wrap-up.
+    /// Simulates the callees of the first `limit` calls, and completes the agents' wrap-up.
     fn work(&self, limit: usize) {
         let calls = self.carrier.calls();
         for (n, call) in calls.iter().enumerate().take(limit) {
@@ -162,7 +162,8 @@ impl Floor {
         }
     }
 
-    /// Waits until survivors have cancelled its calls: a callee's response before that would be lost.
+    /// Kills a node with ringing calls and waits until the survivors have cancelled them, since an earlier response
+    /// from a callee would be lost.
     fn kill_a_dialling_node(&mut self, token: &str) {
         let calls = eventually(DEADLINE, "only the ringing calls are live", || {
             self.supervisor.list("/v1/calls").filter(|calls| calls.len() == AGENTS.len())
@@ -178,7 +179,7 @@ impl Floor {
         });
     }
 
-    /// Works until no task is due and every agent is ready.
+    /// Steps until no task is due and every agent is ready.
     fn finish(&self) {
         eventually(2 * DEADLINE, "the lists are worked off", || {
             self.work(usize::MAX);
@@ -195,7 +196,7 @@ impl Floor {
         });
     }
 
-    /// Each lead is exported, with the result of the calls that it should have had.
+    /// Checks that each lead is exported, with the expected calls and result.
     fn check_exports(&self, log: &BTreeMap<usize, Vec<u16>>) {
         let mut rows: Vec<BTreeMap<String, String>> = Vec::new();
         for (name, ..) in CAMPAIGNS {
@@ -229,7 +230,7 @@ impl Floor {
         }
     }
 
-    /// The report and the statement count what the carrier has logged.
+    /// Checks that the report and the statement match the carrier's log.
     fn check_bill(&self, statuses: &[u16]) {
         let count = |wanted: u16| statuses.iter().filter(|status| **status == wanted).count();
         let html = self.supervisor.download("/v1/reports/html?period=2d&language=en").expect("the report");

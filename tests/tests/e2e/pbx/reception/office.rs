@@ -15,7 +15,7 @@ use strowger_tests::unpacked::Unpacked;
 const PHONE_HZ: [u32; 4] = [620, 1_000, 1_800, 2_100];
 const RINGBACK_HZ: u32 = 425;
 
-/// Asterisk transcodes, so it discards RTP whose sequence numbers go back at a failover.
+/// Asterisk transcodes, so it discards RTP whose sequence numbers jump backwards on failover.
 const PJSIP: &str = "
 [udp]
 type = transport
@@ -77,7 +77,7 @@ impl Office {
         })
     }
 
-    /// On a day with kills, kills the node that owns the calls: all arrive at the first service address.
+    /// If failover is enabled, kills the node that owns the calls. They all arrive at the first service address.
     pub fn failover(&mut self) {
         if self.kills {
             let service = self.cluster.service(0);
@@ -115,7 +115,7 @@ impl Office {
         self.customer.talks_to(&self.reception);
     }
 
-    /// A BLF key or MWI lamp at the reception desk.
+    /// Subscribes to BLF or MWI as the reception phone.
     pub fn lamp(&self, number: &str, event: &str) -> Lamp {
         let login = Login::new("1001", &self.cluster.password("1001"));
         let mut lamp = Lamp::new([127, 0, 0, 75].into(), login, self.cluster.service(0));
@@ -211,7 +211,7 @@ impl Person {
         assert!(self.receives(6, is_speech), "no speech");
     }
 
-    /// Waits for this many matching tenths of a second, from now on.
+    /// Waits until this many new 100 ms windows of received audio match.
     fn receives(&self, tenths: usize, matches: impl Fn(&[i16]) -> bool) -> bool {
         let latest = || {
             let path = self.phone.recordings().pop()?;

@@ -1,4 +1,4 @@
-//! Forecasts of generated series, whose true values are known.
+//! Forecasts of synthetic series with known true values.
 
 use jiff::ToSpan;
 use jiff::civil::{DateTime, date};

@@ -106,7 +106,7 @@ fn busy_callee(phone: &Phone, host: &mut Browser, frame: &mut Browser) {
     host.shows(DEADLINE, "outbound, 1004, not answered");
 }
 
-/// The frame never reads a desk in which the call is connected.
+/// A call so short that the frame never fetches a desk state in which it is connected.
 fn short_call(phone: &Phone, host: &mut Browser, frame: &mut Browser) {
     host.run("document.getElementById('log').replaceChildren()");
     frame.run(
@@ -167,6 +167,6 @@ fn single_sign_on_reaches_the_frame() {
     popup.press("Enter");
     click(&mut popup, "form:has([value=consent]) button");
     frame.shows_in(DEADLINE, "#state", "Signed out");
-    // Waiting closes its stdin.
+    // `wait` closes the provider's stdin, which makes it exit.
     provider.wait().expect("the provider exits");
 }

@@ -78,6 +78,6 @@ fn an_invitation_links_the_identity_and_any_node_finishes_the_login() {
     assert_eq!(follow(&mut sue, &own.replacen(&one, &two, 1), ""), "/wall");
     sue.becomes(&one, Some("sue"));
     assert!(follow(&mut replay, &own, "").starts_with("/login?error=SW0756"));
-    // Waiting closes its stdin.
+    // `wait` closes the provider's stdin, which makes it exit.
     provider.wait().expect("the provider exits");
 }

@@ -1,5 +1,5 @@
-//! Six programs of other makers at one exchange, all encrypted: three phones over TLS, the agent's page in
-//! a browser, and the phones behind two trunks. Each calls each other one. At last their node is killed while all talk.
+//! Six third-party endpoints on one cluster, all encrypted: three phones over TLS, the agent desktop in a browser, and
+//! the phones behind two trunks. Every pair calls in both directions, and a node is killed during the last round.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
@@ -15,7 +15,7 @@ use strowger_tests::softphone::{Line, Softphone, Softphones};
 use super::{ASTERISK, KAMAILIO, Phones, with_trunks};
 use crate::desktop::shift::page;
 
-/// The extensions. Trunks reach each by a number of the site, which begins with 5 instead of 1.
+/// The extensions. Trunks reach each through a DID that starts with 5 instead of 1.
 const SITE: &str = r#"
 [[extension]]
 range = "1001-1004"
@@ -29,11 +29,11 @@ id = "a1"
 extension = "1001"
 queues = ["main"]
 "#;
-/// Some phones wait for a minute before they connect again after the death of their node.
+/// Some phones wait a minute before reconnecting after their node fails.
 const BACK_MAX: Duration = Duration::from_secs(70);
-/// The extension of the agent's page.
+/// The extension of the agent desktop.
 const PAGE: &str = "1001";
-/// The browser's microphone plays a tone, so that others can tell who they hear.
+/// Replaces the browser's microphone with a tone, so that other parties can identify it.
 const MICROPHONE: &str = "navigator.mediaDevices.getUserMedia = async () => {
     const context = new AudioContext();
     const out = new MediaStreamAudioDestinationNode(context);
@@ -42,13 +42,13 @@ const MICROPHONE: &str = "navigator.mediaDevices.getUserMedia = async () => {
     tone.start();
     return out.stream;
 }";
-/// On the machine of its exchange the page would signal in the clear. Here it connects as from any other machine.
+/// On loopback the page would signal unencrypted. This makes it connect as it would from a remote host.
 const SECURE_SOCKET: &str = "window.WebSocket = class extends WebSocket {
     constructor(url, protocols) {
         super(String(url).replace(/^ws:(.*):5080/, 'wss:$1:5443'), protocols);
     }
 }; true";
-/// Five rounds of three calls at once, in which each party meets each other one.
+/// A round-robin schedule: five rounds of three concurrent calls cover every pair.
 const ROUNDS: [[[usize; 2]; 3]; 5] = [
     [[0, 5], [1, 4], [2, 3]],
     [[5, 1], [2, 0], [3, 4]],
@@ -61,21 +61,21 @@ enum Maker {
     Baresip(Baresip),
     Softphone(Softphone),
     Page(Box<Browser>),
-    /// Our own phone, behind Asterisk.
+    /// Our test phone, behind Asterisk.
     Desk(Phone),
 }
 
 struct Party {
     name: &'static str,
-    /// All others reach it by this number.
+    /// The number that other parties dial to reach it.
     number: &'static str,
-    /// It sends its calls there.
+    /// The server that it sends its calls to.
     server: String,
     hz: u32,
     maker: Maker,
 }
 
-/// The call that a phone has now.
+/// The phone's current call.
 fn present(phone: &Phone) -> Option<Call> {
     let mut calls = phone.calls().into_iter();
     calls.find(|call| call.view().ended.is_none())
@@ -101,7 +101,7 @@ impl Party {
         }
     }
 
-    /// Answers as soon as it rings, unless it does that by itself.
+    /// Answers once it rings, unless the endpoint auto-answers.
     fn answer(&mut self) {
         let what = format!("{} rings", self.name);
         match &mut self.maker {
@@ -137,12 +137,12 @@ impl Party {
         }
     }
 
-    /// Waits until it hears a tone, from now on. The page shows only how loud the other party is.
+    /// Waits for fresh audio with this tone. The browser exposes only the received level.
     fn hears(&mut self, hz: u32, what: &str) {
         let grows = |tenths: &dyn Fn() -> usize| {
             let mut least = usize::MAX;
             eventually(DEADLINE, what, || {
-                // linphone begins its recording anew with each call.
+                // linphone restarts its recording with each call.
                 let now = tenths();
                 least = least.min(now);
                 (now >= least + 5).then_some(())
@@ -164,7 +164,7 @@ impl Party {
     }
 }
 
-/// The agent's page, once it is a phone.
+/// Opens the agent desktop and enables its softphone.
 fn page_as_phone(cluster: &Cluster, program: &Path, hz: u32) -> Maker {
     let mut page = page(cluster, program);
     page.open_without_policy(&format!("{}/agent", cluster.api(1).base()));
@@ -292,7 +292,7 @@ fn all_call(cluster: &mut Cluster, parties: &mut [Party]) {
 #[test]
 #[ignore = "make test-long PART=interop"]
 fn each_of_six_makers_calls_each_other_one() {
-    // Before the cluster starts, because its network has no way out.
+    // Fetch packages before the cluster starts, because its network is isolated.
     let Some((softphones, browser)) = Softphones::install().zip(browser::install()) else {
         return;
     };

@@ -1,4 +1,4 @@
-//! The owner of a mailbox answers: types the PIN, and presses keys for the messages and the greeting.
+//! DTMF handling in voicemail retrieval: the PIN, message options and greetings.
 
 use strowger_model::call::stage::{RetrievalStep, VoicemailRetrieval};
 use strowger_model::call::{Cause, Disposition};
@@ -18,6 +18,7 @@ use crate::voicemail::stages::common::RecordTransition;
 impl Engine {
     pub(crate) fn handle_retrieval_input(&mut self, id: CallId, collecting: VoicemailRetrieval, answer: &MenuAnswer) {
         let key = answer.key();
+        // Checked on every input, since the site may change during the call.
         if self.has_level(3) && !self.has_retrieval_access(id, &collecting) {
             self.stop_mailbox_recording(id);
             return self.reject_with_tone(id);
@@ -62,7 +63,7 @@ impl Engine {
         }
     }
 
-    /// The owner has pressed a key for the present message, or none.
+    /// Handles a digit or a timeout for the current message.
     fn message_answered(&mut self, id: CallId, collecting: VoicemailRetrieval, key: Option<DtmfDigit>) {
         let Some(message) = self.present_message(id, &collecting) else {
             return self.next_message(id, collecting, Vec::new());
@@ -113,7 +114,7 @@ impl Engine {
         }
     }
 
-    /// The owner has dialled the extension that is to get the message.
+    /// Forwards the current message to the dialled mailbox.
     fn pass_message_on(&mut self, id: CallId, collecting: VoicemailRetrieval, answer: &MenuAnswer) {
         let message = self.present_message(id, &collecting);
         let to = match answer {
@@ -138,7 +139,7 @@ impl Engine {
         self.set_retrieval_stage(id, collecting.with_prompts(RetrievalStep::Choices, words));
     }
 
-    /// The phone calls the number from which the message came. The call goes on there.
+    /// Calls back the message's sender within the current call.
     fn call_sender(&mut self, id: CallId, collecting: VoicemailRetrieval, message: &VoicemailKey) {
         let now = self.state.meta.now;
         let row = self.state.messages.get(message);
@@ -172,6 +173,7 @@ impl Engine {
         let now = self.state.meta.now;
         let extensions = self.pin_counts_for(id, &collecting.mailbox);
         match answer {
+            // Parallel calls may have caused a lockout since this one began, and then even the correct PIN is refused.
             MenuAnswer::Code { is_right: true } if !self.is_pin_barred(&extensions) => {
                 return self.count_messages(id, collecting);
             }
@@ -199,7 +201,7 @@ impl Engine {
         keys.find(|key| self.state.messages.contains_key(key))
     }
 
-    /// The next message follows that is still there, behind these words.
+    /// Plays `prompts`, then the envelope of the next message that still exists.
     fn next_message(&mut self, id: CallId, mut collecting: VoicemailRetrieval, mut words: Vec<VoicemailPrompt>) {
         collecting.failed = 0;
         while collecting.place < collecting.messages.len() {

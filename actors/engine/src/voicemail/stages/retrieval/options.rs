@@ -1,4 +1,4 @@
-//! The options menu of a voicemail box: greetings and the PIN. The digits are Asterisk's where it has the option.
+//! The mailbox options menu: greetings and the PIN. The digits match Asterisk's where it has the option.
 
 use strowger_model::call::stage::{RetrievalStep, Stage, VoicemailRetrieval};
 use strowger_model::ids::CallId;
@@ -33,7 +33,7 @@ impl Engine {
             (Some('1'), _) => self.ask_for_greeting(id, retrieval, GreetingKind::Unavailable),
             (Some('2'), _) => self.ask_for_greeting(id, retrieval, GreetingKind::Busy),
             (Some('4'), _) => self.ask_for_greeting(id, retrieval, GreetingKind::Temporary),
-            // A PIN would give a member access beyond the membership.
+            // A member may not set a PIN, since it would outlast their membership.
             (Some('5'), _) if !retrieval.is_member => {
                 self.ask_for_new_pin(id, retrieval, vec![VoicemailPrompt::NewPin])
             }
@@ -52,8 +52,9 @@ impl Engine {
         self.set_retrieval_stage(id, retrieval.with_prompts(RetrievalStep::Asked, prompts));
     }
 
-    /// Asks to confirm the first entry.
+    /// Stores the first entry of a new PIN, and prompts for confirmation.
     pub(crate) fn new_pin_entered(&mut self, id: CallId, prompt: u32, hash: PinHash) {
+        // A late or repeated observation must not answer a later prompt.
         let call = self.state.calls.get(&id).filter(|call| call.prompts == prompt);
         if let Some(Stage::VoicemailRetrieval(mut retrieval)) = call.map(|call| call.stage.clone())
             && retrieval.step == RetrievalStep::NewPin

@@ -25,7 +25,7 @@ use crate::harness::{World, site};
 use crate::ivr::menu::{answers, extension, flow, number, queue, sound};
 use crate::pbx::transfer::{hangs_up, refer};
 
-/// `STROWGER_SEEDS` overrides it.
+/// Default seed count; `STROWGER_SEEDS` overrides it.
 const SEEDS: u64 = 100;
 const STEPS: usize = 24;
 const EXTENSIONS: [&str; 4] = ["1001", "1002", "1003", "1004"];
@@ -176,7 +176,7 @@ fn reduced_site() -> Site {
     site
 }
 
-/// One action of the caller or the staff.
+/// Performs one random action by the caller or the staff.
 fn step(world: &mut World, call: CallId, dice: &mut Dice) {
     let row = world.row(call);
     let alerting = row.legs.iter().skip(1).find(|leg| leg.is_live() && leg.want == DesiredLegState::Alert);
@@ -208,7 +208,7 @@ fn step(world: &mut World, call: CallId, dice: &mut Dice) {
     world.run();
 }
 
-/// Runs one call. Returns the last thing the caller heard, if the exchange hung up.
+/// Runs one call. If the PBX hung up, returns the audio last played to the caller.
 fn run(seed: u64) -> Option<Audio> {
     let mut dice = Dice(blake3::Hasher::new().update(&seed.to_le_bytes()).finalize_xof());
     let mut world = generate_world(&mut dice);

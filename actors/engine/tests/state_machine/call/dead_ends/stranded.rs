@@ -1,4 +1,4 @@
-//! Callers who are left behind by a failed transfer or a dead phone.
+//! Callers stranded by a failed transfer or an unresponsive phone.
 
 use strowger_model::call::join::OtherLeg;
 use strowger_model::call::reconcile::Audio;

@@ -1,4 +1,4 @@
-//! The fax outbox and the channels of a line.
+//! The fax outbox, and per-line channel limits.
 
 use strowger_model::call::Cause;
 use strowger_model::conversation::{MessageId, MessageStatus, OutboundMessage};
@@ -46,7 +46,7 @@ fn only_call(world: &World) -> (CallId, FaxAttempt) {
     calls[0]
 }
 
-/// The recipient answers, and hangs up after several leases.
+/// The recipient answers, and hangs up after several lease periods.
 fn transmit(world: &mut World) -> FaxAttempt {
     let (call, attempt) = only_call(world);
     let leg = world.far_leg(call);

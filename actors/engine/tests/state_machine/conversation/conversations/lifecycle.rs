@@ -1,4 +1,5 @@
-//! Owners, parking, bounces, assignment, merges and spam, and that each conversation counts once.
+//! Conversation lifecycle: ownership, parking, bounces, assignment, merges and spam. Each conversation counts once in
+//! the stats.
 
 use strowger_model::conversation::{MessageId, ReopenCause, SendResult};
 use strowger_model::encoding::encode_row;
@@ -23,7 +24,7 @@ fn mail(world: &mut World, from: &str, thread: &str) -> InteractionId {
     receive(world, message)
 }
 
-/// A mail that Amy has accepted and answered.
+/// An e-mail that Amy has accepted and answered.
 fn answered(world: &mut World) -> InteractionId {
     let id = mail(world, ANN, "order");
     act(world, id, "amy", Act::Accept);
@@ -302,7 +303,7 @@ fn first_response_excludes_closed_hours() {
     assert_eq!(row(&world, id).first_response_ms, Some(counted));
 }
 
-/// Has Amy take a mail and close it with an outcome.
+/// Transfers the conversation to Amy, who closes it with an outcome.
 fn resolve(world: &mut World, id: InteractionId) {
     let outcome = cases::house().outcomes_for(None).next().cloned();
     act(world, id, "", Act::ToAgent("amy".into()));

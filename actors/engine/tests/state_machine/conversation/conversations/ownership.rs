@@ -1,4 +1,4 @@
-//! An erasure reaches the person's own data, and nobody else's.
+//! Erasure deletes only the data subject's own data.
 
 use strowger_model::crm::Profile;
 use strowger_model::crm::ownership::own_emails;

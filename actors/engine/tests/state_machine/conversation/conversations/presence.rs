@@ -1,4 +1,4 @@
-//! Chat presence: connected inboxes, and visitors who have gone.
+//! Chat presence: connected agent inboxes and disconnected visitors.
 
 use strowger_model::conversation::Participant;
 
@@ -100,7 +100,7 @@ fn a_program_keeps_its_agents_chats_across_the_upgrade() {
     let first = write(&mut world, CHAT, "a");
     act(&mut world, first, "", Act::Accept);
     world.propose(Command::Raise { level: 3 });
-    // The program with Amy's token, the program while a supervisor watches her inbox, and her desktop.
+    // An API client with Amy's token, an API client while a supervisor watches her inbox, and her own desktop.
     for (actor, is_connected, stays_online) in [("amy", false, true), ("", true, true), ("amy", true, false)] {
         let chat = write(&mut world, CHAT, &format!("{actor}{is_connected}"));
         set(&mut world, amy.clone(), is_connected);

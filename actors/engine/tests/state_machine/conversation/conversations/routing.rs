@@ -1,4 +1,4 @@
-//! The ACD's rules for conversations, and their blending with calls.
+//! ACD routing of conversations, and blending with calls.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::acd::explanation::{Exclusion, RoutingExplanation};

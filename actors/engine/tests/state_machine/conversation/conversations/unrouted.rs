@@ -1,4 +1,4 @@
-//! Spam, imported history, and the originals of e-mails.
+//! Spam, imported history, and raw e-mail originals.
 
 use strowger_model::conversation::{Attachment, InboundRouting, MailImport};
 use strowger_model::ports::Table;

@@ -39,7 +39,7 @@ fn a_file_is_usable_from_its_completion_until_its_conversation_expires() {
     assert!(!complete(&mut world, &Attachment { bytes: 1, ..file.clone() }, None));
     assert!(complete(&mut world, &file, None) && is_woken(&world, &file));
     assert!(!complete(&mut world, &file, None), "the hash is final");
-    // The uploader aborts when it does not learn the outcome.
+    // An uploader that misses the reply aborts; the completed file must survive that.
     commit(&mut world, Change::AbortUpload(file.id));
     let id = receive(&mut world, message);
     assert_eq!(row(&world, id).attachment_bytes, BYTES);

@@ -1,4 +1,4 @@
-//! Message campaigns while their provider fails.
+//! Message campaigns during a provider outage.
 
 use strowger_model::command::{SiteApply, TaskBatch};
 use strowger_model::conversation::{ConversationAction, OutboundMessage};

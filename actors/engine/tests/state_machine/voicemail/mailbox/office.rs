@@ -1,4 +1,4 @@
-//! Direct to voicemail, kept messages, greetings, zero-out, PINs, shared boxes and screening.
+//! Direct to voicemail, saved messages, greetings, zero-out, PINs, shared mailboxes and silence detection.
 
 use strowger_model::command::Action;
 use strowger_model::crm::interaction::Channel;
@@ -236,7 +236,7 @@ fn the_next_holder_inherits_no_pin_or_greeting() {
         world.apply_site(vacant, 1);
         site.agents.insert("zoe".into(), bob);
         world.apply_site(site, 2);
-        // The previous holder is still in the menu.
+        // The previous owner is still in the menu.
         enter(&mut world, call, "2580#");
         assert!(!accepts_pin(&mut world, "2580") && accepts_pin(&mut world, "4711"));
         assert_eq!(greeting(&mut world, "*1002"), words([VoicemailPrompt::Greeting]));

@@ -1,5 +1,5 @@
-//! Scenarios run on the real state machine. Expected figures are worked out from the scenario or read from the
-//! statistics, never from SQL.
+//! Scenarios run on the real state machine. Expected values are derived from the scenario or read from the statistics,
+//! never from SQL.
 
 mod contact_reports;
 mod crm_reports;
@@ -152,7 +152,7 @@ impl Centre {
         self.crm(CrmChange::PutRecord { content, expected: None });
     }
 
-    /// An agent signs in for one call, which takes a tenth of an hour. `pairs` are survey answers and call data.
+    /// An agent signs in for one call, which takes six minutes. `pairs` are survey answers and call data.
     fn serve(&mut self, agent: &str, from: &str, outcome: &str, pairs: &str) -> CallId {
         let mut data = fields(pairs);
         let answers = [data.remove("score"), data.remove("nps")];

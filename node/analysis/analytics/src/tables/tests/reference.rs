@@ -1,4 +1,4 @@
-//! The reference page lists the declarations.
+//! Checks the reference page against the table declarations.
 
 use super::doc;
 use crate::tables::ALL;

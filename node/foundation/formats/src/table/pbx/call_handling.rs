@@ -3,7 +3,7 @@
 use super::{User, flag, integer, invalid_cell};
 use crate::table::{Error, Field, Row, Table, cell, fold};
 
-/// FreePBX has a recording rule for each of these, where an extension here has one.
+/// FreePBX has a recording rule per direction, whereas our extensions have a single rule.
 const DIRECTIONS: [&str; 4] =
     ["recording_in_external", "recording_out_external", "recording_in_internal", "recording_out_internal"];
 const RECORDING: [&str; 3] = ["record", "record_calls", "recording_ondemand"];
@@ -35,7 +35,7 @@ impl User {
         RECORDING.into_iter().chain(DIRECTIONS).any(|field| table.has(field))
     }
 
-    /// Notes a Follow Me list, which a site file cannot hold.
+    /// Drops the Follow Me list with a note, because a site file cannot hold it.
     pub fn defer_follow_me(&mut self) {
         if self.follow_me.take().is_some_and(|list| !list.numbers.is_empty()) {
             self.notes.push("Follow Me is not part of a site file: after applying it, run `strowger extension import` on this export".to_owned());
@@ -85,7 +85,7 @@ impl User {
             return Ok(());
         }
         let value = |field: &str| table.value(row, field).filter(|text| !cell::is_placeholder(text));
-        // Hyphens separate the numbers, and `#` marks an outside one.
+        // Hyphens separate the numbers, and `#` marks an external one.
         let list = integer(value("findmefollow_grplist").unwrap_or_default());
         let numbers = list.split(['-', '#', ',', ';', '\t', '\n']).map(str::trim).filter(|number| !number.is_empty());
         let (own, numbers): (Vec<_>, Vec<_>) = numbers.map(str::to_owned).partition(|number| *number == self.extension);

@@ -11,10 +11,10 @@ use super::scope::Scope;
 use crate::campaign_limits::{CampaignLimit, LIMITS, LOWERED};
 use crate::edit::{Draft, Files, Values, document, schema};
 
-/// What a campaign inherits besides [`LIMITS`].
+/// Keys that a campaign inherits besides [`LIMITS`].
 const INHERITED: [&str; 3] = ["trunk", "record", "message_cost"];
 
-/// The administrator's keys that [`check`] covers.
+/// The administrator-only keys that [`check`] covers.
 pub(super) fn keys() -> impl Iterator<Item = &'static str> {
     LIMITS.iter().map(|limit| limit.key).chain(INHERITED)
 }
@@ -41,7 +41,7 @@ pub(super) fn apply(
     }
     let index = draft.isolate(section, &edit.name)?;
     let table = draft.table(section, index)?;
-    // The default depends on `pace`, which must not turn it off.
+    // The default depends on the dialling mode, which must not turn it off.
     let old = scope.site.campaign(&edit.name.as_str().into());
     if !table.contains_key("local_hours")
         && old.is_none_or(|old| old.dialer.local_hours && edit.values.contains_key("pace"))
@@ -81,7 +81,7 @@ pub(super) fn show_effective(values: &mut Values) {
     }
 }
 
-/// Checks a new or changed campaign. `old` is the former campaign, or what a new one inherits.
+/// Checks a new or changed campaign. `old` is its previous version, or the settings that a new one inherits.
 pub(super) fn check(
     name: &str,
     old: &Values,

@@ -13,7 +13,7 @@ use crate::campaign_limits::LOWERED;
 use crate::edit::{Draft, Values, string, strings};
 use crate::limits::SCOPED_CAMPAIGNS_MAX;
 
-/// They decide how much of the agents' time a campaign takes.
+/// Keys that determine how much agent time a campaign takes.
 const STAFFING: [&str; 6] = ["agents", "skills", "pace", "weight", "blend_below_percent", "blend_resume_percent"];
 const FLOW_KEYS: [&str; 3] = ["flow", "quota_flow", "amd_flow"];
 
@@ -178,7 +178,7 @@ impl Scope<'_> {
         Ok(())
     }
 
-    /// A campaign may go or move only if its successor would still get the administrator's settings.
+    /// A campaign may be removed or moved only if its successor would still inherit the administrator's settings.
     fn check_succession(&self, after: &Snapshot, name: &str, old: &Values) -> Result<(), OperatorError> {
         let [before, remaining] = [&self.objects, after].map(|site| inherited(&self.peers(site, old), old));
         let lost = differences(&before, &remaining).find_map(|(key, value, _)| value.map(|_| key));

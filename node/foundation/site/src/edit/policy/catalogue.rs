@@ -1,4 +1,4 @@
-//! What an editor may read: the objects in scope, their editable keys, and suggested values for forms.
+//! The editor's view of the site: objects in scope, their editable keys, and suggested values for forms.
 
 use strowger_api::{SiteKeyInfo, SiteObject, SiteObjects, SiteSection};
 use strowger_model::site::Target;
@@ -89,7 +89,7 @@ impl Editor {
         editable.map(|section| self.describe(section)).collect()
     }
 
-    /// All that the editor may read of a version.
+    /// The settings of a version that the editor may read.
     ///
     /// # Errors
     /// An extension table is unreadable.

@@ -1,4 +1,4 @@
-//! What a client administrator may configure beyond a supervisor: objects whose `client` key names that client.
+//! Client administrator permissions beyond a supervisor's: objects whose `client` key names that client.
 
 use std::collections::BTreeMap;
 

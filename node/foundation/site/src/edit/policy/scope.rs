@@ -1,5 +1,5 @@
-//! Which configuration objects belong to a supervisor's queues. Ownership is judged before the change, so a
-//! change cannot grant its own permission.
+//! Determines which configuration objects belong to a supervisor's queues. Ownership is evaluated before the change, so
+//! a change cannot authorise itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -58,8 +58,8 @@ impl<'e> Scope<'e> {
             })
     }
 
-    /// True for an unassigned agent whose login or voicemail would pass to whoever assigns a queue.
-    /// A rollback only restores a former membership.
+    /// True for an unassigned agent whose login or voicemail would be exposed to the supervisor who assigns a queue. A
+    /// rollback only restores a former membership.
     pub(super) fn is_protected(&self, name: &str) -> bool {
         let id = AgentId::from(name);
         !self.is_rollback
@@ -103,7 +103,7 @@ impl<'e> Scope<'e> {
         match section {
             "number" => false,
             "extension" if !self.is_free_number(name) => false,
-            // Extensions and queues share the names of voicemail boxes.
+            // Extensions and queues share the mailbox namespace.
             "extension" if self.exists("queue", name) => false,
             "queue" if self.exists("extension", name) => false,
             _ if self.editor.queues.is_none() => true,
@@ -132,7 +132,7 @@ impl<'e> Scope<'e> {
         }
     }
 
-    /// Whether a key may refer to `value`. An object that does not exist yet is judged where it is created.
+    /// Whether a key may refer to `value`. An object that does not exist yet is checked when it is created.
     pub(super) fn can_refer(&self, key: &str, value: &str) -> bool {
         let is_usable = |section: &str, name: &str| self.owns(section, name) || !self.exists(section, name);
         match key {
@@ -167,7 +167,7 @@ impl<'e> Scope<'e> {
         }
     }
 
-    /// True for an extension without any sign of a user. Assigning another one would expose its calls and voicemail.
+    /// True for an extension that shows no sign of use. Assigning a used one would expose its calls and voicemail.
     pub(super) fn is_spare(&self, name: &str) -> bool {
         let extension = Extension::from(name);
         let spec = self.site.extensions.get(&extension);

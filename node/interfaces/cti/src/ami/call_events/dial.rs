@@ -1,4 +1,4 @@
-//! What Asterisk reports while it dials a channel: dial events, changes of identity, and the variables of Dial().
+//! Outbound dial reporting: dial events, caller ID changes and the variables set by Dial().
 
 use strowger_model::call::LegRole;
 
@@ -38,7 +38,7 @@ pub(super) fn dial_application(new: &[Channel<'_>], events: &mut Events) {
 }
 
 impl<'u> Transition<'u> {
-    /// Ends the dials of channels that stopped ringing together.
+    /// Emits DialEnd for channels that stopped ringing in the same update.
     pub(super) fn end_dials(&self, ended: &[Channel<'u>], events: &mut Events) {
         for channel in ended {
             self.end_dial(*channel, events);
@@ -75,7 +75,7 @@ impl<'u> Transition<'u> {
         Some(self.current(old).with_state(old.state))
     }
 
-    /// Sets the variables with which Dial() and Queue() return from a bridge.
+    /// Sets the variables that Dial() and Queue() set when the bridge ends.
     pub(super) fn dial_times(&self, events: &mut Events) -> Option<()> {
         let (callee, caller) =
             self.old_bridge.iter().rev().find_map(|callee| Some((*callee, callee.dialled_by()?))).or_else(|| {

@@ -1,4 +1,4 @@
-//! The parties that an Originate names.
+//! Resolves the two parties of an Originate.
 
 use strowger_model::ids::Extension;
 use strowger_model::site::{Site, Target};
@@ -7,7 +7,8 @@ use crate::ami::channel::endpoint_in;
 use crate::ami::message::Request;
 use crate::ami::response::{Failure, Outcome};
 
-/// The number in a dial string that names no extension. Its trunk is ignored, since the outbound routes choose one.
+/// The external number in a dial string, or `None` for an extension. The trunk is ignored, since the outbound routes
+/// select it.
 pub(super) fn external_number<'d>(site: &Site, dial: &'d str) -> Option<&'d str> {
     if site.extensions.contains_key(&Extension::from(endpoint_in(dial))) {
         return None;

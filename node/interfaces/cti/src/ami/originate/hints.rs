@@ -1,4 +1,4 @@
-//! The optional parts of an Originate. One that cannot be used is dropped, and never fails the call.
+//! The optional parts of an Originate. An unusable hint is dropped and never fails the call.
 
 use strowger_model::call::data::{Variables, is_reserved, is_valid_name, is_valid_value};
 use strowger_model::limits::CALL_VARIABLES;

@@ -1,4 +1,4 @@
-//! `Application: ChanSpy`, as call monitoring.
+//! Maps `Application: ChanSpy` to call monitoring.
 
 use strowger_api::Action;
 
@@ -10,7 +10,8 @@ use crate::ami::message::Request;
 use crate::ami::response::Outcome;
 
 impl Manager {
-    /// Rings the extension `at`, and returns the monitored call. `None` if it was listening, and only its mode changed.
+    /// Rings the `supervisor` extension and returns the monitored call, or `None` if it was already monitoring and only
+    /// the mode changed.
     pub(super) async fn spy(&self, request: &Request, at: &str) -> Outcome<Option<String>> {
         let (wanted, options) = arguments(request);
         // ExtenSpy names an extension and its context.

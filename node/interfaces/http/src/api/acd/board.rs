@@ -1,5 +1,5 @@
-//! The supervisors' board, and the callers who gave up and were not reached since. Both are made by
-//! [`strowger_service::view::acd::board`]; names of customers come from their rows.
+//! The supervisor dashboard, and abandoned callers who have not been reached since. Both are built by
+//! [`strowger_service::view::acd::dashboard`]; customer names come from the customer rows.
 
 use axum::Json;
 use axum::body::{Body, Bytes};
@@ -21,7 +21,7 @@ pub async fn live(reader: Reader, Query(query): Query<LiveQuery>) -> Result<Resp
     reader.live_changes(&query).await.map(cached_json)
 }
 
-/// An answer in JSON that was made for several readers.
+/// A response from pre-serialised JSON that is shared between clients.
 pub(crate) fn cached_json(json: Bytes) -> Response {
     let kind = [(header::CONTENT_TYPE, "application/json")];
     (kind, Body::from(json)).into_response()
@@ -39,7 +39,7 @@ pub(crate) fn permit_callback(reader: &Reader, action: &api::Action) -> Result<(
     if reader.scope.is_unrestricted() || caller.parse().ok().is_none_or(is_visible) {
         return Ok(());
     }
-    // The answer is the same as for a caller who is not there.
+    // Respond as if the caller did not exist.
     Err(ApiError::not_found(AbandonedCallerRow::not_found_message(caller)))
 }
 

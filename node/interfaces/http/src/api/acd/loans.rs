@@ -1,4 +1,4 @@
-//! Agent loans: temporary queue membership, which expires without a configuration change.
+//! Temporary assignments: queue membership that expires without a configuration change.
 
 use axum::Json;
 use axum::extract::Path;
@@ -26,7 +26,7 @@ pub async fn start_loan(reader: Reader, Body(loan): Body<api::NewLoan>) -> Resul
     change(&reader, &queue, &agent, Some(for_s * 1_000)).await
 }
 
-/// Only permanent membership counts, or a borrower could renew a loan indefinitely.
+/// Only permanent membership counts, or the receiving queue's supervisor could renew an assignment indefinitely.
 pub(super) fn may_lend(reader: &Reader, agent: &str) -> bool {
     let site = reader.site().unwrap_or_default();
     let spec = site.agents.get(&AgentId::from(agent));

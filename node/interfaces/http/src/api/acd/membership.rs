@@ -11,7 +11,7 @@ use strowger_service::security::principal::set_audit_target;
 
 use super::loans::may_lend;
 
-/// Authorises and translates such a command; `None` for any other.
+/// Authorises a membership command and translates it to a core action; `None` for any other command.
 pub(crate) fn to_core_action(reader: &Reader, action: &api::Action) -> Result<Option<Action>, ApiError> {
     let (agent, change) = match action {
         api::Action::QueueJoin { agent, queue, penalty, paused, reason, interface, state_interface, member_name } => {
@@ -49,7 +49,7 @@ pub(crate) fn to_core_action(reader: &Reader, action: &api::Action) -> Result<Op
     Ok(Some(Action::Membership(agent.as_str().into(), change)))
 }
 
-/// Without a queue, it applies to all that are in scope. Without a reason, it unpauses.
+/// Without a queue, applies to all queues in scope. Without a reason, unpauses.
 fn pause_change(
     reader: &Reader,
     agent: &str,

@@ -27,7 +27,7 @@ use crate::api::pbx::blocklist::patterns;
 use crate::limits;
 
 const DEFAULT_S: u64 = 4 * 3_600;
-/// A notice for longer than this belongs in the site configuration.
+/// A longer-lived announcement belongs in the site configuration.
 const MAX_S: u64 = 7 * 86_400;
 
 pub async fn list(reader: Reader) -> Json<Vec<api::Outage>> {
@@ -102,7 +102,7 @@ fn queues(reader: &Reader, site: &Site, names: &[String]) -> Result<BTreeSet<Que
     }
 }
 
-/// The dialled numbers as the site writes them.
+/// Normalises the dialled numbers to the form used in the site configuration.
 fn numbers(site: &Site, scope: &AccessScope, texts: &[String]) -> Result<BTreeSet<String>, ApiError> {
     let directory = Directory::from_site(site);
     let find = |text: &String| {

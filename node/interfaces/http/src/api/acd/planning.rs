@@ -20,10 +20,10 @@ use strowger_service::reader::Reader;
 use strowger_service::security::principal::set_audit_target;
 use tokio::sync::Semaphore;
 
-/// These requests may read months of statistics, so further ones wait.
+/// Limits concurrent planning requests, which may read months of statistics.
 static RUNNING: Semaphore = Semaphore::const_new(4);
 
-/// The longest periods, which bound the size of a response.
+/// Maximum periods, which bound the response size.
 const PERIOD_DAYS_MAX: u64 = 366;
 const COVERAGE_DAYS_MAX: u64 = 31;
 

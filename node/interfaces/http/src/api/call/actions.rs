@@ -100,7 +100,7 @@ pub async fn monitor(reader: Reader, Path(call): Path<String>, Body(body): Body<
         .await
 }
 
-/// Without a command id there is no `command.outcome` event.
+/// Executes the action without a command id, so no `command.outcome` event is emitted.
 async fn run(reader: Reader, call: String, action: Action) -> Outcome {
     let call = api::CallId(call);
     idempotency::prepare_response(&api::CallResult { call: call.clone() });

@@ -1,9 +1,8 @@
-//! Call detail records, in either direction and in any number.
+//! Call detail records, in either sort order and without a size limit.
 //!
-//! Records are stored in the order in which calls ended. The list is written page by page while the
-//! rows are read, so a long one takes no more memory. A client that searches for something rare, or
-//! reads very many records, asks for pages instead: each is answered soon, and the next one may
-//! come from another node.
+//! Records are stored in call end order. The list is streamed page by page as rows are read, so memory use is constant.
+//! A client that searches for rare matches or reads very many records should paginate instead: each page returns
+//! quickly, and the next may come from another node.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -36,7 +35,7 @@ use tokio::sync::mpsc;
 
 use crate::limits;
 
-/// A search that has not begun yet.
+/// A parsed CDR query.
 struct CdrSelection {
     filter: CdrSearchFilter,
     order: Order,
@@ -46,7 +45,7 @@ struct CdrSelection {
 
 pub async fn cdrs(reader: Reader, Query(asked): Query<CdrQuery>) -> Result<Response, ApiError> {
     let CdrSelection { filter, order, limit, .. } = wanted(&reader, &asked).await?;
-    // People read the newest ones; the others are exports.
+    // Newest-first queries are interactive and get names; the others are exports.
     let with_names = asked.last.is_some();
     let (sender, receiver) = mpsc::channel(2);
     let producer = task::spawn_blocking(move || {
@@ -109,7 +108,7 @@ fn missing(reader: &Reader, id: &str, call: Option<CallId>) -> ApiError {
     ApiError::new(code::NOT_FOUND, what, next)
 }
 
-/// The calls of a statement that a request means, if it means one.
+/// The billing statement's calls that the query selects, if it refers to a statement.
 async fn excerpt(reader: &Reader, asked: &CdrQuery) -> Result<Option<Arc<StatementCalls>>, ApiError> {
     let figure = asked.statement.as_deref().map(|name| {
         StatementFigure::from_name(name).ok_or_else(|| {
@@ -224,7 +223,7 @@ fn add_facets(reader: &Reader, asked: &CdrQuery, filter: &mut CdrSearchFilter) -
     Ok(())
 }
 
-/// The agents of a team. Somebody who does not see all figures finds nobody there.
+/// The agents of a team. Empty for a scoped principal.
 fn members(site: Option<&Site>, team: &str) -> BTreeSet<AgentId> {
     let agents = site.into_iter().flat_map(|site| &site.agents);
     let own = agents.filter(|(_, spec)| {

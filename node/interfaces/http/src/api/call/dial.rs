@@ -1,4 +1,4 @@
-//! Calls that begin by command.
+//! Call origination (click-to-dial).
 
 use axum::Json;
 use strowger_api::NewCall;
@@ -16,15 +16,15 @@ use strowger_service::reader::Reader;
 use crate::api::pbx::forwarding;
 use crate::limits;
 
-/// True for somebody who may open the microphone of a phone: the agent who sits there, an
-/// administrator, or a token with the grant.
+/// Whether the principal may auto-answer a phone, which opens its microphone: the agent signed in at it, an
+/// administrator, or a token with that permission.
 fn may_open(reader: &Reader, extension: &str) -> bool {
     let agent = reader.own_agent().filter(|row| row.signed_in);
     let station = agent.and_then(|row| row.extension);
     reader.may_auto_answer() || station.is_some_and(|station| station.as_str() == extension)
 }
 
-/// Rings a phone at which the exchange plays or speaks something, and answers with the call.
+/// Rings a phone to play a recording or TTS to it, and returns the call id.
 pub(crate) async fn originate_playback(
     reader: &Reader,
     tenant: TenantId,
@@ -74,7 +74,8 @@ pub async fn dial(reader: &Reader, (id, tenant): (String, TenantId), request: Ne
     call.map_err(|error| explain_refusal(error, site.as_deref(), &from, &to))
 }
 
-/// Adds the dial plan's reason, which the state machine's sealed text lacks. The desktop translates these phrases.
+/// Adds the dial plan's reason, which the state machine's frozen error text lacks. The desktop translates these
+/// phrases.
 fn explain_refusal(mut error: ApiError, site: Option<&Site>, from: &Caller, to: &str) -> ApiError {
     let site = site.filter(|_| error.0.what.contains(" cannot call "));
     let (why, next) = match site.map(|site| route(site, |_| true, from, to)) {

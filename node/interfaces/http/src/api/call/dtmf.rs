@@ -11,7 +11,7 @@ const DIGITS: RangeInclusive<usize> = 1..=64;
 const DURATION_MS: RangeInclusive<u32> = 40..=2_000;
 const DEFAULT_DURATION_MS: u32 = 100;
 
-/// The errors do not quote the digits, which may be a PIN.
+/// Validates a DTMF sequence. Errors do not quote the digits, which may be a PIN.
 pub(crate) fn sequence(digits: String, duration_ms: Option<u32>, is_received: bool) -> Result<DtmfSequence, ApiError> {
     let is_valid = |digit| digit == DTMF_PAUSE || DtmfDigit::parse(digit).is_some();
     if !DIGITS.contains(&digits.len()) || !digits.chars().all(is_valid) {

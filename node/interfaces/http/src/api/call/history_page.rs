@@ -1,7 +1,7 @@
-//! The call history page: the calls behind a report's figure, or a search, with playback.
+//! The call history page: the calls behind a report statistic or a search, with playback.
 //!
-//! It renders `GET /v1/cdrs/page`, so filters and scope are the API's. Masking only sees JSON responses, and
-//! is therefore applied here.
+//! It renders `GET /v1/cdrs/page`, so filters and scope match the API. The masking middleware only handles JSON
+//! responses, so masking is applied here.
 
 mod detail;
 
@@ -30,7 +30,7 @@ use crate::limits;
 type Parameters = BTreeMap<String, String>;
 
 const PATH: &str = ops::call_history_page::OPERATION.path;
-/// Parameters that the subtitle does not repeat.
+/// Parameters omitted from the subtitle.
 const UNLISTED: [&str; 6] = ["call", "search", "from", "to", "language", "before"];
 
 /// Labels of the API's dispositions, filters and statistics.
@@ -131,7 +131,7 @@ fn link(query: &Parameters, changes: &[(&str, &str)]) -> String {
     url(PATH, kept.chain(changes.iter().copied()))
 }
 
-/// Returns a page of calls and the cursor of older ones.
+/// Returns a page of calls and the cursor for older calls.
 async fn search(reader: &Reader, query: &Parameters) -> Result<(Vec<Cdr>, Option<String>), ApiError> {
     if let Some(id) = query.get("call") {
         return Ok((vec![cdrs::show(reader.clone(), Path(id.clone())).await?.0], None));
@@ -209,7 +209,7 @@ fn sequence(names: impl Iterator<Item = String>) -> Cell {
     if names.is_empty() { Cell::new(NONE) } else { Cell::new(names.join(" → ")) }
 }
 
-/// The name of an agent in the bearer's scope, else the id.
+/// The agent's name if the agent is in the principal's scope, otherwise the id.
 fn agent_name(reader: &Reader, id: String) -> String {
     let site = reader.site().ok().filter(|_| reader.sees(ScopedResource::Agent(&id)));
     site.and_then(|site| view::acd::agent_name(&site, &AgentId::from(id.as_str()))).unwrap_or(id)

@@ -1,4 +1,5 @@
-//! The ladder of a call: its SIP messages from all nodes, merged by time with what the exchange decided.
+//! The SIP ladder of a call: its SIP messages from all nodes, merged chronologically with call events and routing
+//! decisions.
 
 use std::sync::Arc;
 
@@ -26,14 +27,14 @@ use tokio::task::JoinSet;
 
 use crate::limits;
 
-/// A step with its time, µs since 1970.
+/// A step with its timestamp, in microseconds since the Unix epoch.
 type Timed = (u64, LadderStep);
 
-/// The things about a call that are known before anybody is asked.
+/// Call details available locally, without querying other nodes.
 struct Known {
     legs: Vec<LegRow>,
     sound: CallAudioQuality,
-    /// When it ended; now for a live call.
+    /// The end of the call, or the current time for a live call.
     until: TimeMs,
 }
 
@@ -82,7 +83,7 @@ pub async fn ladder(Unscoped(context): Unscoped, Path(id): Path<String>) -> Resu
     }))
 }
 
-/// The messages of these legs, by node, and the nodes that did not answer.
+/// Returns each node's traced messages for these SIP Call-IDs, and the nodes that did not respond.
 pub(crate) async fn collect_sip_messages(
     context: &NodeContext,
     threads: Vec<String>,
@@ -141,8 +142,8 @@ pub(crate) fn message(node: NodeNumber, one: TracedMessage) -> Timed {
     (one.at_us, step)
 }
 
-/// The place of a commit among messages. Its time has no parts of a millisecond: the message that led to it
-/// came before.
+/// The sort key of a commit among SIP messages. Commit times have millisecond resolution, so it sorts last within its
+/// millisecond, after the message that caused it.
 fn after(at: TimeMs) -> u64 {
     at.0.saturating_mul(1_000).saturating_add(999)
 }
@@ -152,7 +153,7 @@ fn decided(at: TimeMs, kind: &str, what: String) -> Timed {
     (after(at), step)
 }
 
-/// The events of a call. They begin with the commit that made it.
+/// The events of a call, starting at the commit that created it.
 fn events(rows: &dyn RowsRead, call: CallId, until: TimeMs) -> Vec<Timed> {
     let name = call.to_string();
     let key = event_key(call.index(), 0).to_vec();
@@ -174,7 +175,7 @@ fn events(rows: &dyn RowsRead, call: CallId, until: TimeMs) -> Vec<Timed> {
         .collect()
 }
 
-/// Why agents were chosen.
+/// The routing decisions: which agents were selected, and why.
 fn choices(rows: &dyn RowsRead, call: CallId) -> Vec<Timed> {
     let prefix = call.0.to_be_bytes();
     let page = rows.scan(Table::Explanation, &prefix, None, limits::PAGE_MAX);
@@ -189,7 +190,7 @@ fn choices(rows: &dyn RowsRead, call: CallId) -> Vec<Timed> {
     choices.collect()
 }
 
-/// Parties who were not heard, or heard nothing, at the end of their legs.
+/// One-way audio: parties that were not sending or not receiving audio at the end of their legs.
 fn lost_sound(known: &Known) -> Vec<Timed> {
     let silent = known.sound.quality.iter().filter_map(|one| {
         let seconds = one.silent_ms? / 1_000;

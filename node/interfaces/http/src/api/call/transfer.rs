@@ -8,7 +8,7 @@ use strowger_service::reader::Reader;
 use crate::api::pbx::forwarding;
 use crate::limits;
 
-/// Refuses an agent who would connect the party on hold, take it back or join it, for somebody else.
+/// Prevents an agent from completing, cancelling or conferencing another party's consultation.
 pub(crate) fn permit_consult_action(reader: &Reader, action: &api::Action) -> Result<(), ApiError> {
     let (api::Action::CallComplete { call }
     | api::Action::CallReconnect { call }
@@ -23,8 +23,8 @@ pub(crate) fn permit_consult_action(reader: &Reader, action: &api::Action) -> Re
     Err(ApiError::from_rejection(&Rejection::Conflict(what)))
 }
 
-/// A transfer with its number as the site writes it, and with the extension that passes the other
-/// party on: an agent cannot do that for somebody else.
+/// Normalises a transfer's target number, and forces the transferor to the principal's own extension, since an agent
+/// cannot transfer on another party's behalf.
 pub(crate) async fn normalise_transfer(reader: &Reader, mut action: api::Action) -> Result<api::Action, ApiError> {
     let mut nobody = None;
     let (to, by) = match &mut action {

@@ -1,4 +1,4 @@
-//! The story of a call in one sentence: its end, and why it came to that.
+//! A one-sentence explanation of how a call ended and why.
 
 use axum::Json;
 use axum::extract::Path;

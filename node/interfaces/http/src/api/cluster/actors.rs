@@ -1,4 +1,4 @@
-//! The actors of all nodes: the list, and fault injection.
+//! Listing and fault injection for the actors on all nodes.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use strowger_service::commit::audit_request;
 use strowger_service::error::ApiError;
 use strowger_service::reader::Unscoped;
 
-/// A slower node is shown as unknown.
+/// The actors of a node that takes longer to respond are shown as unknown.
 const TIMEOUT: Duration = Duration::from_millis(800);
 
 pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::Actor>> {

@@ -65,7 +65,7 @@ pub async fn renew_certificates(Unscoped(context): Unscoped) -> Result<Json<Vec<
 async fn take_step(context: Arc<NodeContext>, step: CaStep, force: bool) -> StepResult {
     context.require_level(3, "CA rotation")?;
     context.require_quorum().await?;
-    // In a task of its own, the step is audited even if the client disconnects.
+    // Run in a separate task, so that the step is audited even if the client disconnects.
     let task = spawn_with_principal(audited_step(Arc::clone(&context), step, force));
     task.await.map_err(|_| outcome_unknown())??;
     Ok(Json(status(&context).await))

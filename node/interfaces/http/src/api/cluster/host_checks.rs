@@ -1,5 +1,4 @@
-//! Refusals that have to do with the nodes' machines: service addresses that would do harm, and
-//! changes for which the disks have no room.
+//! Host-level checks: rejects unsafe service addresses, and writes while disk space is low.
 
 use std::net::IpAddr;
 
@@ -22,7 +21,7 @@ pub(crate) struct UploadedSiteFile<'a> {
 }
 
 impl UploadedSiteFile<'_> {
-    /// The file and the first line that names `address`.
+    /// The file name and the number of the first line that mentions `address`.
     fn place(self, address: IpAddr) -> String {
         let wanted = [format!("\"{address}\""), format!("'{address}'")];
         let names = |line: &str| wanted.iter().any(|text| line.contains(text.as_str()));
@@ -82,8 +81,8 @@ pub(crate) async fn check_service_addresses(
     }
 }
 
-/// Refuses sites, imports and customers while the disks have no room. Commands to agents, calls
-/// and nodes are allowed, and so is another admin token: they are small, and operators need them.
+/// Rejects sites, imports and customers while disk space is low. Agent, call and node commands and new admin tokens are
+/// still allowed: they are small, and operators need them.
 pub async fn require_disk_space(
     State(context): State<std::sync::Arc<NodeContext>>,
     path: MatchedPath,

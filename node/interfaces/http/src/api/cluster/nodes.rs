@@ -33,7 +33,7 @@ pub async fn cluster(Bypass(context): Bypass) -> Json<api::Cluster> {
     let state = context.state.read();
     let mut cluster = view::cluster::cluster(&state, name, &id, &figures, &reach);
     if scope().is_client_scope() {
-        // They say how many calls there are for others too.
+        // Their call counts would reveal other clients' traffic.
         cluster.service_addresses.clear();
     } else {
         let lost = state.messages.values().filter(|row| row.is_message());
@@ -50,7 +50,7 @@ pub async fn nodes(Bypass(context): Bypass) -> Json<Vec<api::Node>> {
 }
 
 pub async fn node(Bypass(context): Bypass, Path(id): Path<String>) -> JsonResult<api::Node> {
-    // A number alone is also a name of a node.
+    // A bare number is also accepted as a node id.
     let wanted = id.parse::<NodeId>().map(|node| node.to_string());
     let wanted = wanted.unwrap_or(id);
     find_by_name(all_nodes(&context).await, "node", &wanted, |node| &node.id)
@@ -71,7 +71,7 @@ async fn all_nodes(context: &NodeContext) -> Vec<api::Node> {
         }
     }
     let mut answers = BTreeMap::new();
-    // While its calls hang, this node does not answer the others either.
+    // A stalled node does not answer its peers' status requests, so omit its status here too.
     if context.sign_of_life.describe_stall().is_none() {
         let status = peer::status(&context.cluster, &context.certificates, &context.blobs).await;
         answers.insert(own, status);
@@ -102,7 +102,7 @@ pub(crate) async fn remove(context: &NodeContext, node: NodeId, force: bool) -> 
         return Err(ApiError::new(code::REFUSED, what, next));
     }
     match context.cluster.remove(node.0).await {
-        // It was removed from the group earlier; the state may still have it.
+        // `Unknown`: already removed from the Raft group, but it may still be in the state.
         Ok(()) | Err(MemberError::Unknown(_)) => Ok(()),
         Err(error) => Err(membership_error(&error)),
     }

@@ -21,9 +21,9 @@ use strowger_supervisor::task;
 use tokio::sync::Semaphore;
 
 const BINARY: &str = "application/octet-stream";
-/// Each upload holds its file in memory. Further ones wait.
+/// Limits concurrent uploads, since each buffers its file in memory.
 static UPLOADS: Semaphore = Semaphore::const_new(4);
-/// Each preview holds its file in memory, and that of a fax runs a process. Further ones wait.
+/// Limits concurrent previews, since each buffers its file in memory and a fax preview also spawns a process.
 static PREVIEWS: Semaphore = Semaphore::const_new(4);
 
 pub async fn upload(
@@ -124,7 +124,7 @@ pub async fn preview(
     Ok((headers, image).into_response())
 }
 
-/// An attachment of a conversation, with its channel and the reader that may see it.
+/// Looks up an attachment of a conversation, and returns it with its channel and a reader authorised for it.
 async fn open(reader: Reader, id: &str, attachment: &str) -> Result<(Reader, Medium, AttachmentRow), ApiError> {
     let (reader, parent) = reader.open_conversation(id).await?;
     let row = reader.find::<AttachmentRow>(attachment)?;

@@ -34,7 +34,7 @@ pub async fn bulk(
         let what = format!("{count} items exceed the limit of {max}");
         return Err(ApiError::bad_request(what, "split the request"));
     }
-    // A full request must fit into an agent's burst allowance.
+    // Ten items count as one change, so that a maximum-size request fits within an agent's rate limit burst.
     for _ in 0..count.div_ceil(10) {
         reader.count_change()?;
     }
@@ -58,7 +58,7 @@ async fn execute(
     seen: Option<u32>,
 ) -> Result<api::Conversation, ApiError> {
     let row: ConversationRow = match command {
-        // The core checks that an agent holds one of the two.
+        // The core checks that the agent holds one of the two conversations.
         Command::Merge { .. } => reader.with_queue_history().find(id)?,
         _ => reader.find(id)?,
     };
@@ -80,7 +80,7 @@ async fn execute(
     reader.reload(&row).await
 }
 
-/// The operation, with its name in the audit log.
+/// Translates a command to its audit log verb and core action.
 fn action(reader: &Reader, row: &ConversationRow, command: Command) -> Result<(&'static str, Action), ApiError> {
     Ok(match command {
         Command::Accept => ("accept", Action::Accept),

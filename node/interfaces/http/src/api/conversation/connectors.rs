@@ -25,7 +25,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use crate::api::listen::ConnectionAuth;
 
 static REQUESTS: Semaphore = Semaphore::const_new(CONCURRENT_REQUESTS);
-/// Only authenticated accounts get a bucket, so the site bounds their number.
+/// Only authenticated accounts get a bucket, so the site configuration bounds the map's size.
 static RATES: LazyLock<Mutex<Buckets<AccountId>>> =
     LazyLock::new(|| Mutex::new(Buckets::new(usize::MAX, Duration::from_secs(1) / REQUESTS_PER_SECOND)));
 

@@ -56,7 +56,7 @@ fn index_query(reader: &Reader, query: &ConversationQuery) -> search::Query {
     search::Query::all(attributes.into_iter().map(|(field, value)| search::Query::filter(field, value)).chain(customer))
 }
 
-/// Validates the filter, and returns the id that the page begins below.
+/// Validates the filter, and returns the id that the page ends before.
 fn check_filter(query: &ConversationQuery) -> Result<InteractionId, ApiError> {
     let channels = Medium::ALL.map(Medium::as_str);
     for (name, value, valid) in

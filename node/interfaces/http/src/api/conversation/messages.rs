@@ -138,7 +138,7 @@ pub async fn start(
     Ok(Json(reader.render_message(reader.send(outbound).await?)))
 }
 
-/// The account with this id and the first of its queues that the bearer works for, if it can send.
+/// Finds a sending account by id, with the first of its queues that the principal works for.
 fn sending_account(reader: &Reader, site: &Site, name: &str) -> Result<(AccountId, QueueName), ApiError> {
     let usable: Vec<_> = site
         .accounts
@@ -151,7 +151,7 @@ fn sending_account(reader: &Reader, site: &Site, name: &str) -> Result<(AccountI
     found.ok_or_else(|| ApiError::unknown_name("sending account", name, usable.iter().map(|(id, _)| id.as_str())))
 }
 
-/// The customer's address, and the envelope of an e-mail with further recipients.
+/// The primary recipient's address, and the envelope for an e-mail with additional recipients.
 fn recipients(
     reader: &Reader,
     medium: Medium,
@@ -203,12 +203,12 @@ pub(crate) fn author(bearer: &Principal) -> String {
     bearer.agent().map_or_else(|| bearer.name.clone(), |agent| agent.to_string())
 }
 
-/// Idempotency keys are per author, so two who both count from 1 do not suppress each other.
+/// Idempotency keys are scoped per author, so that two authors using the same key do not collide.
 fn dedup(bearer: &Principal, id: Option<String>) -> Option<String> {
     non_blank(id).map(|id| format!("{}\n{id}", author(bearer)))
 }
 
-/// `apply` checks whose attachments they are.
+/// Attachment ownership is checked in `apply`.
 fn content(
     reader: &Reader,
     text: String,

@@ -11,7 +11,7 @@ use strowger_model::site::SmsProtocol;
 use strowger_service::error::{self, ApiError};
 use strowger_service::reader::{ApiState, Bypass};
 
-/// A percent-encoded text of 5,000 Chinese characters fits.
+/// Large enough for a percent-encoded text of 5,000 Chinese characters.
 const BODY_BYTES: usize = 64 << 10;
 
 pub(crate) fn public_routes() -> Router<ApiState> {
@@ -37,7 +37,7 @@ async fn callback(
         signature: headers.get("x-twilio-signature").map(|value| value.as_bytes()).unwrap_or_default(),
         body: &body,
     };
-    // A gateway would send any text in the response to the customer.
+    // A gateway would forward any response text to the customer.
     if callback.handle(&context).await? == SmsProtocol::Twilio {
         return Ok(([(header::CONTENT_TYPE, "text/xml")], "<Response/>").into_response());
     }

@@ -1,7 +1,7 @@
-//! Files of customers and records that somebody imports, some rows at a time.
+//! Batched import of customer and record files.
 //!
-//! Only one import runs at a time. It has one small command under way. While there are calls, it pauses before the next,
-//! so that they do not wait.
+//! Only one import runs at a time, with one small command in flight. While calls are active it pauses between commands,
+//! so that call handling is not delayed.
 
 use std::collections::BTreeSet;
 use std::iter::Peekable;
@@ -24,38 +24,38 @@ use strowger_service::{NodeContext, view};
 
 use crate::limits;
 
-/// A row of a file that can be taken.
+/// A valid row of an import file.
 pub(crate) enum Row {
     Customer(Profile),
-    /// A customer who was merged into this other one. The row changes nothing.
+    /// A customer that has been merged into the given one. The row changes nothing.
     Merged(Profile, CustomerId),
     Record(RecordContent),
     Contact(Box<PastContact>),
-    /// Nothing new: the customer or record has all of this from an earlier file already, and what people have written
-    /// since stays. So no node has to look at the row again. Of a record, the row is still needed for doubts.
+    /// Identical to what an earlier import stored. Manual edits since then are preserved, and no node needs to process
+    /// the row again. A record's content is retained only for warnings.
     Same(Option<RecordContent>),
 }
 
 pub(crate) struct BatchPosition {
     pub(crate) import: String,
-    /// Rows of the file before it.
+    /// The number of file rows before this batch.
     pub(crate) offset: u64,
     pub(crate) restart: bool,
     pub(crate) last: bool,
-    /// Its rows, without those that the sender could not read.
+    /// The number of rows in this batch, excluding those that the client could not parse.
     pub(crate) rows: usize,
-    /// The lines that the sender could not read.
+    /// The lines that the client could not parse.
     pub(crate) rejects: Vec<api::CustomerReject>,
-    /// The columns of the file; without any, each row replaces all of its customer or record.
+    /// The file's columns. If empty, each row replaces its entire customer or record.
     pub(crate) columns: BTreeSet<String>,
-    /// The file counts in all its columns, whatever people have written there.
+    /// The file's values overwrite manual edits in all of its columns.
     pub(crate) overwrites: bool,
 }
 
-/// The rows of an upload with their lines, and why some cannot be taken.
+/// The rows of an upload with their line numbers; invalid rows hold the rejection reason.
 pub(crate) type Rows = Vec<(u64, Result<Row, String>)>;
 
-/// Validates rows against the store, on a thread that may block.
+/// Validates rows against the store. Runs on a blocking thread.
 type Read = Box<dyn FnOnce(&dyn RowsRead) -> Rows + Send>;
 
 /// A batch of an import.
@@ -65,7 +65,7 @@ pub(crate) struct Upload {
     pub(crate) read: Read,
 }
 
-/// The rows that [`take`] would reject.
+/// The rows that [`import_batch`] would reject.
 pub(crate) async fn check(context: &NodeContext, upload: Upload) -> Result<Vec<api::CustomerReject>, ApiError> {
     check_limits(&upload.portion)?;
     Ok(rejects(&read_blocking(context, upload.read).await?))
@@ -102,13 +102,13 @@ pub(crate) async fn import_batch(context: &NodeContext, upload: Upload) -> Resul
     let owner = tenant.clone();
     let read = read_blocking(context, move |stored| {
         let mut rows = read(stored);
-        // The order of the commands.
+        // Commands are built in line order.
         rows.sort_by_key(|(line, _)| *line);
         (unlisted(stored, &owner, &rows), doubts(&rows, &today), rejects(&rows), Rest::new(portion, rows))
     });
     let (mut opt_outs, doubts, rejects, mut left) = read.await?;
     if !context.has_level(3) {
-        // First, so that no campaign can pick these customers up.
+        // Update the DNC list first, so that no campaign can pick up these customers.
         let numbers: Vec<E164> = opt_outs.drain(..).flatten().collect();
         for change in do_not_call::global_list_changes(&numbers, do_not_call::FLAGGED) {
             propose(context, None, change).await?;
@@ -157,7 +157,7 @@ fn unlisted(stored: &dyn RowsRead, tenant: &TenantId, rows: &Rows) -> Vec<Vec<E1
     numbers.collect()
 }
 
-/// Rows that are taken, and that are probably not meant like this, or change nothing.
+/// Warnings for accepted rows that are probably mistakes or have no effect.
 fn doubts(rows: &[(u64, Result<Row, String>)], today: &str) -> Vec<api::CustomerReject> {
     let doubt = |(line, row): &(u64, Result<Row, String>)| {
         let reason = match row {
@@ -176,11 +176,11 @@ fn doubts(rows: &[(u64, Result<Row, String>)], today: &str) -> Vec<api::Customer
     rows.iter().filter_map(doubt).collect()
 }
 
-/// The rows of an upload that no command has yet; rows that cannot be taken have become refused lines.
+/// The upload's rows that are not yet in a command. Invalid rows are carried as rejects.
 struct Rest {
     portion: BatchPosition,
     rows: Peekable<IntoIter<Result<Row, RejectedRow>>>,
-    /// Rows of the file before the next command.
+    /// The number of file rows before the next command.
     offset: u64,
     is_begun: bool,
 }
@@ -211,8 +211,8 @@ impl Rest {
         self.rows.by_ref().take(count).filter(|row| matches!(row, Ok(Row::Customer(_) | Row::Merged(..)))).count()
     }
 
-    /// The next command, with at most so many rows that change something. `None` if nothing is left; an upload without
-    /// rows is one command.
+    /// The next command, with at most `max_rows` rows (not counting unchanged ones), or `None` when done. An empty
+    /// upload still yields one command.
     fn next(&mut self, most: usize) -> Option<ImportBatch> {
         if self.rows.peek().is_none() && std::mem::replace(&mut self.is_begun, true) {
             return None;

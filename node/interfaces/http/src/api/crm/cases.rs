@@ -1,6 +1,6 @@
-//! Cases: lists and counts are read from rows, changes are proposed as commands.
+//! Cases: lists and counts are read from rows; changes are proposed as commands.
 //!
-//! Times, numbers and the values of fields are normalised here, before they are proposed.
+//! Times, phone numbers and field values are normalised here, before they are proposed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,7 +36,7 @@ use super::records;
 use crate::api::call::cdrs::parse_time;
 use crate::limits;
 
-/// Days that are counted unless a request says otherwise.
+/// The default period for case counts.
 const COUNTED_DAYS: u64 = 30;
 
 #[derive(Default)]
@@ -52,7 +52,7 @@ struct Filter {
 }
 
 impl Filter {
-    /// The lists that have all that is wanted, and as little else as can be.
+    /// The most selective index lists that cover all matching cases.
     fn lists(&self, scope: &CaseScope) -> Vec<CaseList> {
         if let Some(id) = &self.external_id {
             return vec![CaseList::External(id.clone())];
@@ -86,7 +86,7 @@ impl Filter {
     }
 }
 
-/// The owner that a text names: as the site writes it, or an agent by the id.
+/// Parses an owner in site configuration syntax, or a bare agent id.
 fn owner_named(site: &Site, text: &str) -> Result<CaseOwner, String> {
     let agent = AgentId::from(text.trim());
     if site.agents.contains_key(&agent) {
@@ -173,7 +173,7 @@ pub async fn kinds(reader: Reader) -> Result<Json<Vec<api::CaseKind>>, ApiError>
 pub async fn count(reader: Reader, Query(counted): Query<CaseCountQuery>) -> Result<Json<api::CaseCounts>, ApiError> {
     let word = counted.by.as_deref().unwrap_or(CountBy::Kind.as_str());
     let by = CountBy::from_name(word);
-    // A client company does not know the agents of others.
+    // A client must not learn about other clients' agents.
     let by = by.filter(|by| *by != CountBy::Owner || !reader.scope.is_client_scope());
     let by = by.ok_or_else(|| {
         let what = format!("cannot group cases by \"{word}\"");
@@ -205,7 +205,7 @@ struct Desk {
     zone: TimeZone,
     now: TimeMs,
     mask: Mask,
-    /// The agent whose token it is.
+    /// The agent, for an agent token.
     agent: Option<AgentId>,
 }
 
@@ -217,7 +217,7 @@ impl Desk {
         Ok(Self { site, zone, now: reader.now(), mask: reader.mask.clone(), agent })
     }
 
-    /// The time that a text means: a time, the end of a day, or so long from now on.
+    /// Parses an absolute time, a date (meaning the end of that day), or a duration from now.
     fn time(&self, text: &str) -> Result<TimeMs, String> {
         let text = text.trim();
         if let Some(term) = SlaDuration::parse(text) {
@@ -230,7 +230,7 @@ impl Desk {
         })
     }
 
-    /// The values of fields in the form in which they are kept. Those that are to be removed are empty.
+    /// Normalises field values to their stored form. An empty value removes the field.
     fn fields(
         &self,
         kind: &KindName,
@@ -325,10 +325,10 @@ impl Desk {
         non_blank(text).map(|text| self.time(&text)).transpose()
     }
 
-    /// The time of a promised call, which may be `now`.
+    /// Parses the time of a promised callback, which may be `now`.
     fn call_back(&self, text: Option<String>) -> Result<Option<TimeMs>, String> {
         match text {
-            // The time has to lie ahead when the change is committed.
+            // The time must still be in the future when the change is committed.
             Some(text) if text.trim() == "now" => Ok(Some(self.now.plus(limits::CALL_BACK_NOW_MS))),
             text => self.optional(text),
         }
@@ -349,7 +349,7 @@ impl Desk {
         let customer = customer.map(|text| reader.resolve_customer(site, &text));
         let owner = non_blank(wish.owner).map(|text| owner_named(site, &text));
         let call_back = match wish.call_back {
-            // It is made, or not promised any more.
+            // An empty value clears the callback: it was made or cancelled.
             Some(text) if text.trim().is_empty() => Some(TimeMs(0)),
             text => self.call_back(text)?,
         };
@@ -380,8 +380,7 @@ fn call_of(text: Option<String>) -> Result<Option<CallId>, String> {
     call.transpose().map_err(|error| error.to_string())
 }
 
-/// Refuses somebody who would name a customer or a call that the own token does not show: the case would tell more of
-/// them.
+/// Rejects references to a customer or call outside the token's scope, since the case would expose their details.
 fn permit(reader: &Reader, wish: &api::CaseRequest) -> Result<(), ApiError> {
     let call = call_of(wish.call.clone()).map_err(invalid_body)?;
     if let Some(call) = call {
@@ -399,7 +398,7 @@ fn permit(reader: &Reader, wish: &api::CaseRequest) -> Result<(), ApiError> {
     Err(reader.forbid(&format!("has no access to customer {customer:.40}")))
 }
 
-/// The change that a wish means. `before` is the case that it changes, if it opens none.
+/// Builds the change for a request. `before` is the case being edited, or `None` to open a new one.
 pub(crate) async fn build_change(
     reader: &Reader,
     mut wish: api::CaseRequest,
@@ -421,7 +420,7 @@ pub(crate) async fn build_change(
     change.await?.map_err(invalid_body)
 }
 
-/// How many notes a case has once a wish is written.
+/// The number of notes the case will have once the request is applied.
 fn notes_with(before: Option<&Case>, wish: &api::CaseRequest) -> usize {
     let is_written = wish.note.as_ref().is_some_and(|note| !note.trim().is_empty());
     before.map_or(0, |before| before.notes.len()) + usize::from(is_written)
@@ -461,7 +460,7 @@ pub async fn remove(reader: Reader, Path(id): Path<String>) -> Result<Json<serde
     Ok(Json(serde_json::json!({ "id": id })))
 }
 
-/// The change of a case that somebody wants to write with the end of a talk.
+/// Builds the case change submitted with a call's wrap-up.
 pub(crate) async fn wrap_up_change(reader: &Reader, wish: api::CaseRequest) -> Result<CaseChange, ApiError> {
     let before = match non_blank(wish.case.clone()) {
         Some(id) => Some(reader.find(&id)?),

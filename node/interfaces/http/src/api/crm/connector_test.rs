@@ -1,4 +1,4 @@
-//! Tries how a company's own system tells who calls.
+//! Tests the caller lookup of an external CRM.
 
 use axum::Json;
 use axum::extract::Query;
@@ -49,7 +49,7 @@ pub async fn test(
     Ok(Json(test))
 }
 
-/// The system of this name, or without a name the only one, or the one for everybody.
+/// The named CRM or, without a name, the only one or the default.
 fn meant<'s>(site: &'s Site, name: Option<&str>) -> Result<(&'s CrmName, &'s CrmSpec), ApiError> {
     let known = site.crms.keys().map(CrmName::as_str);
     if let Some(name) = name {
@@ -70,7 +70,7 @@ fn meant<'s>(site: &'s Site, name: Option<&str>) -> Result<(&'s CrmName, &'s Crm
     })
 }
 
-/// Adds the customer that would be made of the answer.
+/// Adds the customer that the lookup response would map to.
 fn show_mapped(site: &Site, crm: (&CrmName, &CrmSpec), test: &mut api::ScreenPopTest) {
     match map_customer(site, crm, &test.answer) {
         Ok(mapped) => {

@@ -1,7 +1,8 @@
-//! Files of past contacts: what customers had to do with the company in another system.
+//! Import of historical contacts: customer interactions from another system.
 //!
-//! A contact is known by its customer and its id in the file. A later row with both replaces it as a whole. The list
-//! of all contacts, those of calls too, has the same columns, and its rows lead back to the contacts they were made of.
+//! A contact is identified by its customer and its id in the file; a later row with the same pair replaces it entirely.
+//! The contact list, which includes call contacts, has the same columns, so its rows map back to the same contacts when
+//! re-imported.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,14 +27,14 @@ use strowger_service::reader::Reader;
 
 use super::batch_import::{self, BatchPosition, Row, Upload};
 
-/// Letters of a wrong value that are told.
+/// Characters of an invalid value quoted in an error.
 const TOLD: usize = 40;
 
-/// The ways in which a past contact may have ended. The first one is the default.
+/// Valid dispositions of a historical contact. The first is the default.
 const DISPOSITIONS: [Disposition; 4] =
     [Disposition::Answered, Disposition::Abandoned, Disposition::NoAnswer, Disposition::Busy];
 
-/// The contacts of all customers as records, from behind the one with the id `after`.
+/// Lists all customers' contacts as records, starting after the id `after`.
 pub(crate) async fn list(
     reader: &Reader,
     after: Option<String>,
@@ -55,7 +56,7 @@ pub(crate) async fn list(
     page.await.map(Json)
 }
 
-/// A contact with the columns of a file. Its id has all parts of its key.
+/// Converts a contact to a record with the import file's columns. Its id encodes the full key.
 fn as_record(contact: Interaction, zone: &TimeZone) -> api::Record {
     let at = contact.at.timestamp();
     let date = at.map(|at| zone.to_datetime(at).strftime("%F %T").to_string());
@@ -83,7 +84,7 @@ fn as_record(contact: Interaction, zone: &TimeZone) -> api::Record {
     }
 }
 
-/// The key of the contact that has this id in the list.
+/// The storage key for a contact id from the list.
 fn key_of(tenant: &TenantId, id: &str) -> Option<Vec<u8>> {
     let (at, rest) = id.strip_prefix('t')?.split_once('-')?;
     let (own, customer) = rest.split_once('-')?;
@@ -92,7 +93,7 @@ fn key_of(tenant: &TenantId, id: &str) -> Option<Vec<u8>> {
     Some(keys::interaction(tenant, &customer, TimeMs(at), InteractionId(own)))
 }
 
-/// Prepares a batch of past contacts.
+/// Prepares a batch of historical contacts.
 pub(crate) fn prepare(context: &NodeContext, upload: api::RecordUpload) -> Result<Upload, ApiError> {
     let (tenant, site) = tenant_and_site(context)?;
     let (lines, now) = (upload.rows, context.now());
@@ -114,12 +115,12 @@ pub(crate) fn prepare(context: &NodeContext, upload: api::RecordUpload) -> Resul
             let listed = key.and_then(|key| rows.get(Table::Interaction, &key));
             let listed = listed.and_then(|row| decode_row::<Interaction>(&row));
             if listed.as_ref().is_some_and(|listed| listed.call.is_some()) {
-                // A file does not change the contact of a call.
+                // An import never modifies a call's contact.
                 return (number, Ok(Row::Same(None)));
             }
             let row = contact(rows, &site, now, line).and_then(|mut contact| {
                 contact.id = listed.map_or(contact.id, |listed| listed.id);
-                // Both rows would be compared with the same stored contact, and both would stay.
+                // Both rows would be compared with the same stored contact, and both would be stored.
                 if !seen.insert((contact.customer.clone(), contact.id)) {
                     return Err("duplicate id".to_owned());
                 }
@@ -132,7 +133,7 @@ pub(crate) fn prepare(context: &NodeContext, upload: api::RecordUpload) -> Resul
     Ok(Upload { tenant, portion, read: Box::new(read) })
 }
 
-/// The contact in a row of a table. An error begins with the name of the column.
+/// Parses a contact from a row. Errors start with the column name.
 fn contact(rows: &dyn RowsRead, site: &Site, now: TimeMs, line: api::RecordLine) -> Result<Interaction, String> {
     let id = Some(line.id.trim()).filter(|id| !id.is_empty());
     let id = id.ok_or("missing id")?;
@@ -177,7 +178,7 @@ fn contact(rows: &dyn RowsRead, site: &Site, now: TimeMs, line: api::RecordLine)
     }
 }
 
-/// The row for a contact, once it is compared with the one that an earlier file has brought.
+/// Compares a contact with any previously imported version, and returns the row to import.
 fn compared(rows: &dyn RowsRead, contact: Interaction) -> Result<Row, String> {
     let (tenant, customer) = (&contact.tenant, &contact.customer);
     let key = keys::interaction(tenant, customer, contact.at, contact.id);
@@ -186,7 +187,7 @@ fn compared(rows: &dyn RowsRead, contact: Interaction) -> Result<Row, String> {
     if stored.as_ref() == Some(&contact) {
         return Ok(Row::Same(None));
     }
-    // The file may correct the time, which is a part of the key.
+    // The file may correct the time, which is part of the key.
     let known = stored.or_else(|| {
         let timeline = keys::timeline(tenant, customer);
         let page = rows.scan(Table::Interaction, &timeline, None, core_limits::FACTS);
@@ -198,17 +199,17 @@ fn compared(rows: &dyn RowsRead, contact: Interaction) -> Result<Row, String> {
     Ok(Row::Contact(Box::new(past)))
 }
 
-/// The cells of a row that were not read yet, by the names of their columns.
+/// The unconsumed cells of a row, by column name.
 struct Cells(BTreeMap<String, String>);
 
 impl Cells {
-    /// The text in a column; `None` if it is empty.
+    /// Takes a column's text; `None` if it is empty.
     fn take(&mut self, column: &str) -> Option<String> {
         let text = self.0.remove(column)?;
         Some(text.trim().to_owned()).filter(|text| !text.is_empty())
     }
 
-    /// The value whose word stands in a column; the first of them if it is empty.
+    /// Parses a column as one of `values`, defaulting to the first if it is empty.
     fn choice<T: Copy, const N: usize>(
         &mut self,
         column: &str,
@@ -227,7 +228,7 @@ fn wrong(column: &str, text: &str, wanted: &str) -> String {
     format!("{column}: \"{text:.TOLD$}\" is not {wanted}")
 }
 
-/// A day as people write it, with or without a time by the clock of the site; or a time of RFC 3339.
+/// Parses a date in a common local format, with an optional time in the site's time zone, or an RFC 3339 timestamp.
 fn moment(site: &Site, text: &str) -> Option<TimeMs> {
     let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
     if let Some(at) = strowger_analytics::statistics::parse_time(text, &zone) {

@@ -59,7 +59,7 @@ pub async fn list(
 }
 
 fn parse_phone(site: &Site, text: &str) -> Result<E164, ApiError> {
-    // An unescaped `+` arrives as a space. The rest must not be taken for a national number.
+    // An unescaped `+` arrives as a space. The rest must not be parsed as a national number.
     let text = match text.strip_prefix(' ') {
         Some(rest) if rest.starts_with(|first: char| matches!(first, '1'..='9')) => {
             format!("+{rest}")
@@ -80,7 +80,7 @@ fn parse_email(text: &str) -> Result<String, ApiError> {
     })
 }
 
-/// Refuses an unknown segment, and filters on masked values, which repeated guesses would reveal.
+/// Rejects an unknown segment, and filters on masked values, which repeated guesses would reveal.
 fn check(context: &NodeContext, site: &Site, filter: &CustomerFilter) -> Result<(), ApiError> {
     let principal = Principal::current()?;
     if !filter.numbers.is_empty() {

@@ -1,6 +1,6 @@
-//! Customers: cards are read from rows, changes and imports are proposed as commands.
+//! Customers: details are read from rows; changes and imports are proposed as commands.
 //!
-//! Numbers and the values of fields are normalised here, before they are proposed.
+//! Phone numbers and field values are normalised here, before they are proposed.
 
 use std::collections::BTreeSet;
 
@@ -55,19 +55,19 @@ pub async fn card(
     card.await?.map(Json).ok_or(missing)
 }
 
-/// A profile as it was meant by somebody who does not see all of the one before: what comes back as it was
-/// shown stays.
+/// Restores masked values in a profile from a principal who saw the old one masked: a value sent back in its masked
+/// form stays unchanged.
 fn restored(mask: &Mask, old: &Profile, mut written: CustomerInput) -> CustomerInput {
     written.name = mask.restore_masked(&written.name, &old.name);
     fields::restore_masked(mask, &old.fields, &mut written.fields);
     let numbers = old.numbers.iter().map(ToString::to_string);
     put_back(mask, numbers.collect(), &mut written.numbers);
-    // An order number looks like a telephone number.
+    // Tags may be masked too, since an order number looks like a phone number.
     put_back(mask, old.tags.iter().cloned().collect(), &mut written.tags);
     written
 }
 
-/// Puts texts back into a list where they came back as they were shown.
+/// Restores the original of each list item that was sent back in its masked form.
 fn put_back(mask: &Mask, mut before: Vec<String>, written: &mut [String]) {
     for text in written {
         let is_meant = |one: &String| mask.redact_text(one) == text.as_str();
@@ -174,7 +174,7 @@ pub async fn patch(
     };
     let written = restored(&Principal::current()?.mask, &old, written);
     let profile = normalise_profile(&site, old.id.clone(), written, Some(&old)).map_err(invalid_body)?;
-    // Without a version, a change made since this read would be overwritten unnoticed.
+    // Without a version check, a concurrent change since this read would be silently overwritten.
     let expected = Some(body.version.unwrap_or(found.version));
     write(&context, body.command, profile, expected).await
 }
@@ -216,14 +216,14 @@ pub(crate) fn prepare(context: &NodeContext, upload: api::CustomerUpload) -> Res
         let file = FileColumns { names: &columns, overwrites };
         let all_merged = keys::customers(&site.tenant);
         let has_merged = !stored.scan(Table::Merged, &all_merged, None, 1).is_empty();
-        // A later row with the same id counts, also if it says what is stored now.
+        // A later row with the same id wins, even if it matches what is currently stored.
         let mut changed: BTreeSet<CustomerId> = BTreeSet::new();
         let mut profile_of = |row| -> Result<Row, String> {
             let (id, mut written) = input_from_line(row)?;
             let is_needed = !mask.shows_numbers() || !file.names.is_empty();
             let known = is_needed.then(|| read_customer(stored, &site.tenant, &id));
             let known = known.flatten();
-            // Texts that the sender does not see stay as they are.
+            // Values that are masked for the uploader stay unchanged.
             if let Some(old) = known.as_ref().filter(|_| !mask.shows_numbers()) {
                 written = restored(&mask, &old.profile, written);
             }
@@ -244,10 +244,10 @@ pub(crate) fn prepare(context: &NodeContext, upload: api::CustomerUpload) -> Res
     Ok(Upload { tenant, portion, read: Box::new(read) })
 }
 
-/// True if a row of a file says nothing new about a customer.
+/// True if the row would leave the customer unchanged.
 ///
 /// # Errors
-/// It would make a customer of whom nothing is known, or too much of one.
+/// Fails if it would create a customer with neither name nor number, or the merged profile is invalid.
 fn says_nothing(file: FileColumns<'_>, known: Option<&Customer>, row: &Profile) -> Result<bool, String> {
     if known.is_none() && row.name.is_empty() && row.numbers.is_empty() {
         let what = "a new customer needs a name or a number; assign columns with --map";

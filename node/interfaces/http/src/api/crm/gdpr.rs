@@ -1,6 +1,6 @@
-//! A person outside gets all data, or is erased.
+//! GDPR data export and erasure for an external party.
 //!
-//! If something is still to be done for somebody, that is asked for once: afterwards nobody knows whom to call.
+//! An erasure requires confirmation while the person has open items, since afterwards there is no way to contact them.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -53,7 +53,7 @@ use crate::limits;
 const HELD_ADDRESS_HINT: &str =
     "specify the customer instead, or add \"unlinked\" (--unlinked) for the rows that are linked to no customer";
 
-/// Finds the person whom somebody has named. An erasure is scoped only from feature level 3.
+/// Resolves the data subject of a request. An erasure is scoped only from feature level 3.
 async fn find(context: &NodeContext, whom: PersonQuery, is_scoped: bool) -> Result<Subject, ApiError> {
     let (tenant, site) = tenant_and_site(context)?;
     let (customer, number) = (non_blank(whom.customer), non_blank(whom.number));
@@ -120,7 +120,7 @@ fn external_number(site: &Site, text: &str) -> Result<E164, ApiError> {
     let number = numbering::e164(&site.numbering, text);
     let number = number.ok_or_else(|| invalid_body(format!("invalid phone number \"{text}\"")))?;
     if directory::is_own_number(site, number) {
-        // Nearly every call is with somebody who has dialled it.
+        // It would match nearly every call, as the dialled number.
         return Err(invalid_body(format!("{number} is one of the PBX's own numbers")));
     }
     Ok(number)
@@ -165,7 +165,7 @@ async fn by_email(context: &NodeContext, address: String) -> Result<DataSubject,
 pub async fn export_data(Unscoped(context): Unscoped, Query(whom): Query<PersonQuery>) -> Result<Response, ApiError> {
     let bearer = Principal::current()?;
     if !bearer.mask.shows_numbers() {
-        // The file would lack what it is for.
+        // A masked export would be useless.
         return Err(context.forbid(&bearer, "has no access to unmasked numbers"));
     }
     let subject = find(&context, whom, true).await?;
@@ -207,7 +207,7 @@ pub async fn preview(
     .await
 }
 
-/// Deletes the conversations that only the customer's ID could find again.
+/// Deletes the conversations that are linked to the customer only by id, and would otherwise be orphaned.
 pub(super) async fn delete_conversations(context: &NodeContext, id: CustomerId) -> Result<(), ApiError> {
     let (tenant, site) = tenant_and_site(context)?;
     let analytics = Arc::clone(&context.analytics);
@@ -224,7 +224,7 @@ pub(super) async fn delete_conversations(context: &NodeContext, id: CustomerId) 
     Ok(())
 }
 
-/// Things that are still to be done for a person, in words.
+/// Describes the person's open items.
 async fn open_items(context: &NodeContext, subject: Arc<Subject>) -> Result<Vec<String>, ApiError> {
     let shared = context.state.clone();
     read_blocking(context, move |rows| {
@@ -245,7 +245,7 @@ async fn open_items(context: &NodeContext, subject: Arc<Subject>) -> Result<Vec<
     .await
 }
 
-/// The cases that wait for a person, in words; of many, the first.
+/// Describes the person's open cases, up to a limit.
 fn open_cases(rows: &dyn RowsRead, subject: &Subject) -> Vec<String> {
     let (list, traces) = (subject.person.customer.clone(), subject.traces());
     let search = CaseSearch {
@@ -265,7 +265,7 @@ pub async fn erase(
     Unscoped(context): Unscoped,
     Body(wish): Body<api::ErasureRequest>,
 ) -> Result<Json<api::Erasure>, ApiError> {
-    // By the time of a retry, the person may be gone.
+    // On a retry, the person may already have been erased.
     if let Some(Reply::Erasure { id }) = idempotency::committed_reply() {
         let (Json(receipts), id) = (list(Unscoped(context)).await?, id.to_string());
         let receipt = receipts.into_iter().find(|one| one.id == id);
@@ -275,7 +275,7 @@ pub async fn erase(
         PersonQuery { customer: wish.customer, number: wish.number, unlinked: wish.unlinked, client: wish.client };
     let is_scoped = context.has_level(3);
     let subject = Arc::new(find(&context, whom, is_scoped).await?);
-    // The audit trail says that somebody was erased, and not whom.
+    // The audit log records the erasure, but not its subject.
     set_audit_target("");
     let open = open_items(&context, Arc::clone(&subject)).await?;
     if !wish.sure && !open.is_empty() {
@@ -293,7 +293,7 @@ pub async fn erase(
     Ok(Json(api::Erasure { elsewhere, ..view::crm::erasure(&centre, row) }))
 }
 
-/// Proposes to erase a person.
+/// Proposes the erasure of a person.
 async fn begin(context: &NodeContext, subject: &Subject, actions: Vec<ManualAction>) -> Result<ErasureId, ApiError> {
     let (tenant, person) = (&subject.tenant, &subject.person);
     let known = context.vault.tombstone_key(&*context.cluster.rows(), tenant);
@@ -305,7 +305,7 @@ async fn begin(context: &NodeContext, subject: &Subject, actions: Vec<ManualActi
             (key, sealed)
         }
     };
-    // By these, lists and logs are cleaned. They keep the numbers of others who share one, and those of the house.
+    // Tombstones used to scrub lists and logs. Numbers shared with other people and the PBX's own numbers are retained.
     let numbers = person.numbers.iter();
     let numbers = numbers.filter(|number| !directory::is_own_number(&subject.site, **number));
     let numbers = numbers.map(|number| key.hash_number(*number));
@@ -370,7 +370,7 @@ pub async fn list(Unscoped(context): Unscoped) -> Result<Json<Vec<api::Erasure>>
         let all = view::crm::receipts(open.into_iter().chain(confirmed(rows, &tenant)));
         let (open, done): (Vec<_>, Vec<_>) = all.into_iter().partition(|row| row.confirmed_at.is_none());
         let all = open.into_iter().chain(done.into_iter().take(limits::PAGE_DEFAULT));
-        // There may be a thousand, and calls wait while the state is read.
+        // Lock per row: there may be a thousand, and holding the state lock blocks call processing.
         all.map(|row| view::crm::erasure(&shared.read(), &row)).collect()
     });
     Ok(Json(listing.await?))

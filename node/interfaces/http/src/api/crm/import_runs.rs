@@ -1,4 +1,4 @@
-//! Runs of imports: listing them, undoing one, and the rows that its undo has spared.
+//! Import runs: listing, undo, and the rows that an undo skipped.
 
 use axum::Json;
 use axum::extract::{Path, Query};
@@ -57,7 +57,7 @@ pub async fn spared_rows(
     Query(page): Query<ImportRunQuery>,
 ) -> Result<Json<Vec<api::SparedRow>>, ApiError> {
     let ((tenant, _), run) = (tenant_and_site(&context)?, find(&context, id).await?);
-    // Of the entries that the undo has passed, only the spared ones are left.
+    // Of the entries that the undo has processed, only the skipped ones remain.
     let unprocessed = run.undo.map_or(run.entries, |undo| undo.remaining);
     let after = parse_cursor::<u64>(&page)?.max(unprocessed.checked_sub(1));
     let after = after.map(|seq| keys::journal_entry(&tenant, run.id, seq));
@@ -85,7 +85,7 @@ async fn find(context: &NodeContext, id: String) -> Result<ImportRun, ApiError> 
     })
 }
 
-/// The runs after this one that have not expired.
+/// The unexpired runs following `after`.
 fn runs(rows: &dyn RowsRead, tenant: &TenantId, after: Option<ImportRunId>) -> impl Iterator<Item = ImportRun> {
     let after = after.map(|id| keys::import_run(tenant, id));
     scan_all(rows, Table::CustomerImport, keys::import_runs(tenant), after)

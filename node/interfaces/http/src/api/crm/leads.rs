@@ -1,4 +1,4 @@
-//! Leads that agents write down in talks, and the products to choose for them.
+//! Sales leads that agents capture during calls, and product search for them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ use crate::api::call::dial;
 use crate::api::commands::parse_call_id;
 use crate::limits;
 
-/// A text with at most so many days means in how many days, and not a year.
+/// An integer up to this is a number of days from now, not a year.
 const DAYS_MOST: u64 = 999;
 
 pub async fn products(
@@ -41,7 +41,7 @@ pub async fn products(
     found.await.map(Json)
 }
 
-/// The day that somebody means by a day, or by in how many days it is.
+/// Resolves a number of days from now to a date; other text is returned unchanged.
 fn day(text: &str, (now, zone): (TimeMs, &TimeZone)) -> String {
     let days = text.trim().parse::<u64>().ok();
     let days = days.filter(|days| *days <= DAYS_MOST);
@@ -51,7 +51,7 @@ fn day(text: &str, (now, zone): (TimeMs, &TimeZone)) -> String {
     )
 }
 
-/// The texts in the forms in which they are kept. An empty one is to be removed.
+/// Normalises field values to their stored form. An empty value removes the field.
 fn kept(
     site: &Site,
     mask: &Mask,
@@ -69,7 +69,8 @@ fn kept(
     Ok(kept)
 }
 
-/// Writes down what somebody has learned in a talk: texts for the fields in [`ASKED`], in that order, and the owner.
+/// Saves a lead captured during a call. `values` holds the fields in [`INPUT_FIELDS`], in that order, followed by the
+/// owner.
 pub(crate) async fn save_lead(
     reader: &Reader,
     id: String,
@@ -96,9 +97,9 @@ pub(crate) async fn save_lead(
     }
     let lead = LeadInput { call, agent: reader.agent(), fields: fields.clone() };
     reader.propose(Some(id), CrmChange::Lead(Box::new(lead))).await?;
-    // An older lead keeps its texts, and only leaves the list.
+    // An older lead keeps its field values, and is only removed from the list.
     let is_left_out = ASKED.iter().all(|name| fields.get(*name).is_some_and(String::is_empty));
-    // The next look at the desk of this node is to have it.
+    // Wait for the write, so that the next desktop poll on this node sees it.
     let is_there = move |reader: &Reader| {
         let now = reader.lead_fields(&site, &talk);
         let has = |(name, text): (&String, &String)| now.get(name).map_or("", String::as_str) == text.as_str();
@@ -108,7 +109,7 @@ pub(crate) async fn save_lead(
     reader.wait_stored(is_there).await.map(drop)
 }
 
-/// Calls the customer of a lead that is on the agent's list, from the phone of the agent.
+/// Calls the customer of a lead on the agent's list, from the agent's phone.
 pub(crate) async fn call_lead(
     reader: &Reader,
     (id, tenant): (String, TenantId),
@@ -122,7 +123,7 @@ pub(crate) async fn call_lead(
     let station = reader.agent_row(agent.as_str()).and_then(|row| row.extension);
     let station = station.ok_or_else(|| invalid_body("the agent is not signed in at an extension".to_owned()))?;
     let station = station.to_string();
-    // An agent's token begins no calls at the phone of somebody else.
+    // An agent token may not originate calls from another user's phone.
     let place = [("extension", station.as_str())].into_iter();
     reader.permit_resources(place)?;
     let wanted = RecordId::from(lead.as_str());

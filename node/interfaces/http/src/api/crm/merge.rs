@@ -1,6 +1,6 @@
-//! Making one customer of two who are the same person.
+//! Merging duplicate customers.
 //!
-//! Somebody who asks first is told by the same plan by which the command is carried out.
+//! A dry run uses the same merge plan as the command itself.
 
 use axum::Json;
 use axum::extract::Path;
@@ -45,8 +45,8 @@ pub(crate) async fn customer_not_found(context: &NodeContext, id: &str) -> ApiEr
     }
 }
 
-/// Adds to the versions of a customer who was merged into that one, and when; and unless only one version is meant, the
-/// versions of these.
+/// Annotates a customer's versions with the customers merged in at each one. Unless a single version was requested,
+/// also appends the merged customers' versions.
 pub(crate) async fn with_merged_history(
     context: &NodeContext,
     customer: CustomerId,

@@ -1,7 +1,7 @@
-//! Records that belong to customers or to nobody, their kinds, and the history of records and customers.
+//! Custom records, with or without a customer, their kinds, and the version history of records and customers.
 //!
-//! The values of fields are normalised here, before they are proposed. Somebody who sees only some customers sees the
-//! records of these, and those that are nobody's.
+//! Field values are normalised here, before they are proposed. A scoped principal sees the records of its visible
+//! customers, plus those without a customer.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -106,7 +106,7 @@ struct Written {
     fields: BTreeMap<String, String>,
 }
 
-/// The content in the form in which it is kept. `before` is the one that it replaces.
+/// Normalises a record to its stored form. `before` is the content being replaced.
 fn content(
     rows: &dyn RowsRead,
     site: &Site,
@@ -163,7 +163,7 @@ async fn write(
     Ok(Json(mask.redact_record(view::crm::record(&found))))
 }
 
-/// Normalises a record on a thread that may block, and writes it. `before` is the one that it replaces.
+/// Normalises a record on a blocking thread, and writes it. `before` is the content being replaced.
 async fn store(
     context: &NodeContext,
     (site, kind): (Arc<Site>, KindName),
@@ -220,7 +220,7 @@ pub async fn patch(
     let client = || old.client.as_ref().map(ToString::to_string);
     let written =
         Written { id, customer: wish.customer.or_else(customer), client: wish.client.or_else(client), fields };
-    // Without a version, a change made since this read would be overwritten unnoticed.
+    // Without a version check, a concurrent change since this read would be silently overwritten.
     let given = (wish.command, Some(wish.version.unwrap_or(found.version)));
     store(&context, (site, kind), given, written, Some(old)).await
 }
@@ -229,7 +229,7 @@ pub async fn remove(
     Unscoped(context): Unscoped,
     Path((kind, id)): Path<(String, String)>,
 ) -> Result<Json<serde_json::Value>, ApiError> {
-    // Records of a kind that has left the site can be removed all the same.
+    // A record can be deleted even if its kind is no longer configured.
     let change = CrmChange::DeleteRecord { kind: KindName::from(kind.as_str()), id: RecordId::from(id.as_str()) };
     propose(&context, None, change).await?;
     Ok(Json(serde_json::json!({ "kind": kind, "id": id })))
@@ -263,7 +263,7 @@ pub(crate) fn prepare(context: &NodeContext, kind: &str, upload: api::RecordUplo
     };
     let read = move |stored: &dyn RowsRead| -> batch_import::Rows {
         let file = FileColumns { names: &columns, overwrites };
-        // A later row with the same id counts, also if it says what is stored now.
+        // A later row with the same id wins, even if it matches what is currently stored.
         let mut changed: BTreeSet<RecordId> = BTreeSet::new();
         let rows = rows.into_iter().map(|row| {
             let line = row.line;
@@ -283,7 +283,7 @@ pub(crate) fn prepare(context: &NodeContext, kind: &str, upload: api::RecordUplo
     Ok(Upload { tenant, portion, read: Box::new(read) })
 }
 
-/// True if a row of a file says nothing new about a record.
+/// True if the row would leave the record unchanged.
 fn says_nothing(rows: &dyn RowsRead, tenant: &TenantId, file: FileColumns<'_>, content: &RecordContent) -> bool {
     let known = || read_record(rows, tenant, &content.kind, &content.id);
     let known = (!file.names.is_empty()).then(known).flatten();
@@ -293,7 +293,7 @@ fn says_nothing(rows: &dyn RowsRead, tenant: &TenantId, file: FileColumns<'_>, c
     })
 }
 
-/// The record in a row of a table. Texts that its sender does not see stay as they are.
+/// Parses a record from a row. Values that are masked for the uploader stay unchanged.
 fn line_content(
     rows: &dyn RowsRead,
     site: &Site,

@@ -1,5 +1,4 @@
-//! Segments of customers and what customers are worth: the numbers, and formulas that are tried before they are
-//! saved.
+//! Customer segmentation: segment counts, the sales funnel, and previews of formulas before they are saved.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -29,14 +28,14 @@ use tokio::sync::Semaphore;
 
 use crate::limits;
 
-/// The parts of a case that are shown to everybody who sees the case.
+/// Case fields that are never masked for a principal who can see the case.
 const SHOWN_OF_CASES: &[&str] =
     &["id", "kind", "state", "open", "owner", "step", "due", "call_back", "reopened", "customer", "client"];
 
-/// The same for tasks of campaigns: all but the number.
+/// Likewise for campaign tasks: all fields except the number.
 const SHOWN_OF_TASKS: &[&str] = &["id", "campaign", "state", "open", "reached", "calls", "agent", "outcome"];
 
-/// Formulas that are tried now.
+/// Limits concurrent formula previews.
 static TRIES: Semaphore = Semaphore::const_new(limits::TRIES_MAX);
 
 pub async fn list(
@@ -54,7 +53,7 @@ pub async fn list(
             is_under_way || row.round.covers(&wanted)
         });
         if !is_begun && listed.customers > 0 {
-            // The numbers are those of other rules, or of another day.
+            // The counts are stale: they come from other rules or an earlier day.
             listed.sorting =
                 Some(api::SegmentationRun { state: "waiting".to_owned(), ..api::SegmentationRun::default() });
         }
@@ -111,8 +110,8 @@ impl Test {
     }
 }
 
-/// Something in a formula that is hidden from somebody, who could find it out by trying one formula after the other:
-/// a text of customers, and where names are hidden any value of them.
+/// The first masked field that the formula references, whose value could be inferred by repeated previews: any customer
+/// text field and, if names are hidden, any customer value.
 fn hidden_in(formula: &Formula, site: &Site, mask: &Mask) -> Option<String> {
     if mask.shows_numbers() {
         return None;
@@ -133,7 +132,7 @@ fn hidden_in(formula: &Formula, site: &Site, mask: &Mask) -> Option<String> {
         let is_hidden = match fields.get(*name) {
             Some(Type::Text | Type::Texts) => true,
             Some(_) => mask.hides_names() && *kind != Some(CONTACT),
-            // Records are counted.
+            // Not a field: the formula only counts records.
             None => false,
         };
         is_hidden && !told.contains(name)
@@ -163,16 +162,16 @@ pub async fn test_formula(
         now: context.now(),
         site,
     };
-    // Nobody closes the semaphore.
+    // The semaphore is never closed.
     let _turn = TRIES.acquire().await;
     read_blocking(&context, move |rows| search.go(rows)).await.map(Json)
 }
 
-/// A search for customers whom a formula picks.
+/// A scan for the customers that match a formula or segment.
 struct Search {
     test: Test,
     client: Option<ClientName>,
-    /// The last customer who was looked at before.
+    /// Cursor: the last customer already scanned.
     after: Option<CustomerId>,
     show: usize,
     mask: Mask,
@@ -260,7 +259,7 @@ impl Search {
         let profile = &facts.customer.profile;
         let mut picked = api::SegmentMatch { id: profile.id.as_str().into(), name: profile.name.clone(), why: reasons };
         if self.mask.hides_names() {
-            // The reasons have values of the customer in them.
+            // The explanation contains customer data.
             HIDDEN.clone_into(&mut picked.name);
             picked.why.clear();
         }

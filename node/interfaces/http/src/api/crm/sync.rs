@@ -1,4 +1,4 @@
-//! Tables of customers that the exchange copies by itself: how they stand, and copying one now.
+//! Scheduled CRM sync jobs: their status, and manual runs.
 
 use axum::Json;
 use axum::extract::Path;

@@ -1,4 +1,4 @@
-//! The calls that are still to be written to companies' own systems.
+//! Calls pending write-back to external CRMs.
 
 use axum::Json;
 use strowger_api as api;
@@ -38,7 +38,7 @@ pub async fn list(Unscoped(context): Unscoped) -> Result<Json<Vec<api::PendingWr
     Ok(Json(calls))
 }
 
-/// A call as lists show it; `None` if its record is deleted, since it is not written any more then.
+/// The list entry for a pending call; `None` if its CDR was deleted, since it will then not be written back.
 fn call(rows: &dyn RowsRead, crm: &CrmName, owed: &WriteBack) -> Option<api::PendingWriteBack> {
     let (_, record) = cdr_search::find_by_call(rows, owed.call)?;
     let customer = record.customer.as_ref();

@@ -21,9 +21,9 @@ routes! {
     demo_history => load as unchecked,
 }
 
-/// The rows of one commit, which call control waits for.
+/// Maximum rows per commit, since call control waits behind it.
 const ROWS_MAX: usize = 2_000;
-/// Recordings of one request, each of which stores the audio.
+/// Maximum recordings per request, since each stores a copy of the audio.
 const RECORDINGS_MAX: usize = 8;
 
 /// The declared body, with the state machine's type for `day`.
@@ -49,7 +49,8 @@ pub async fn load(
             &format!("send up to {ROWS_MAX} rows and {RECORDINGS_MAX} recordings, with base64 audio"),
         )
     })?;
-    // A check of the empty history must not be committed after the last day.
+    // Wait for the initial target evaluation, so that one based on the empty history is not committed after the last
+    // day.
     wait_applied(&context, |state| !is_last || state.targets.len() == site.targets.len()).await;
     context.commit(&Command::SyntheticDay(Box::new(day))).await?;
     for id in recordings {

@@ -1,5 +1,5 @@
-//! The work of an agent on the customer at hand, beside the talk: writing down the answer to the question for a missing
-//! key field, or who an unknown caller is, or a lead; confirming what is known; and calling back for a case or a lead.
+//! Agent actions on the current customer during a call: filling in a missing key field, naming an unknown caller,
+//! capturing a lead, confirming stored values, and calling back for a case or lead.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +21,7 @@ use crate::api::commands::parse_call_id;
 use crate::api::crm::{customers, leads};
 use crate::limits;
 
-/// The field of customers with which an unknown caller becomes one.
+/// The customer field whose entry creates a customer for an unknown caller.
 const NAME: &str = "name";
 
 /// Executes a desktop command for key fields, leads, cases or the FAQ. Returns the call that it originated.
@@ -54,8 +54,8 @@ pub(crate) async fn execute(
     }
 }
 
-/// Writes a key field of the customer of a talk. The name of a customer who was made in this talk, or has none, is open
-/// as well, and no other field is open to agents.
+/// Sets a key field of the call's customer. Agents may also set the name if the customer was created during this call
+/// or has none; all other fields are read-only to them.
 async fn fill_in(reader: &Reader, id: String, call: CallId, (field, value): (String, String)) -> Result<(), ApiError> {
     let talk = reader.writable_call(call)?;
     let Some(customer) = &talk.customer else {
@@ -74,7 +74,7 @@ async fn fill_in(reader: &Reader, id: String, call: CallId, (field, value): (Str
     change.set(&field, value.trim());
     let all = Unscoped(Bypass::from_reader(reader));
     let _ = customers::patch(all, Path(customer.to_string()), Body(change)).await?;
-    // The answer may be what was known already: nothing was written then, and the customer has confirmed it.
+    // If the value was unchanged, nothing was written, so record it as confirmed instead.
     let open = reader.customer_of(&talk).map(|row| row.unconfirmed_fields(&site.records.customer_fields, reader.now()));
     match open.is_some_and(|open| open.iter().any(|one| one.name == field)) {
         true => confirm(reader, None, talk, field).await,
@@ -82,7 +82,7 @@ async fn fill_in(reader: &Reader, id: String, call: CallId, (field, value): (Str
     }
 }
 
-/// Notes that a customer has confirmed the value of a key field, and waits until this node has it.
+/// Records that the customer has confirmed a key field's value, and waits until this node has stored it.
 async fn confirm(reader: &Reader, id: Option<String>, talk: WritableCall, field: String) -> Result<(), ApiError> {
     let customer = talk.customer.clone().ok_or_else(|| {
         let what = "no customer is linked to this call";
@@ -91,7 +91,7 @@ async fn confirm(reader: &Reader, id: Option<String>, talk: WritableCall, field:
     let (name, now) = (field.clone(), reader.now());
     let change = CrmChange::Confirm(customer, field);
     reader.propose(id, change).await?;
-    // The next look at the desk of this node is not to ask for it again.
+    // Wait for the write, so that the next desktop poll on this node does not prompt again.
     let is_there = move |reader: &Reader| {
         let known = reader.customer_of(&talk)?;
         let last = known.confirmed.get(&name)?;
@@ -100,7 +100,7 @@ async fn confirm(reader: &Reader, id: Option<String>, talk: WritableCall, field:
     reader.wait_stored(is_there).await.map(drop)
 }
 
-/// Makes a customer of the unknown party of a talk, whose name an agent writes down.
+/// Creates a customer for a call's unknown party, from the name that the agent enters.
 async fn meet(reader: &Reader, id: String, call: CallId, (field, value): (&str, String)) -> Result<(), ApiError> {
     let (site, row) = (reader.site()?, reader.get::<CallRow>(&call));
     let number = row.and_then(|row| unknown_caller(&site, &row));
@@ -124,13 +124,13 @@ async fn meet(reader: &Reader, id: String, call: CallId, (field, value): (&str, 
     };
     let change = CrmChange::Meet { call, profile };
     reader.propose(Some(id), change).await?;
-    // The letters that follow are for the same customer.
+    // Wait for the link, so that further keystrokes update the same customer.
     let is_linked = |row: &CallRow| row.customer.is_some();
     reader.wait_applied(&call, |row| row.is_none_or(is_linked)).await;
     Ok(())
 }
 
-/// Calls the customer who waits for a case, from the phone of the agent whose token it is.
+/// Calls back a case's customer from the phone of the token's agent.
 async fn call_back(reader: &Reader, (id, tenant): (String, TenantId), case: &str) -> Result<CallId, ApiError> {
     let AccessScope::Agent(agent, _) = &reader.scope else {
         let what = "only an agent can place this call";
@@ -139,7 +139,7 @@ async fn call_back(reader: &Reader, (id, tenant): (String, TenantId), case: &str
     set_audit_target(case);
     let case = reader.find::<Case>(case)?;
     let station = reader.own_agent().and_then(|row| row.extension);
-    // An agent's token begins no calls at the phone of somebody else.
+    // An agent token may not originate calls from another user's phone.
     let station = station.iter().map(|station| ("extension", station.as_str()));
     reader.permit_resources(station)?;
     let change = CrmChange::CallFor(agent.clone(), case.id);

@@ -10,9 +10,9 @@ use strowger_service::reader::Reader;
 
 use crate::limits;
 
-/// Letters of a question that are looked at.
+/// A longer question is truncated to this many characters.
 const QUESTION_MAX: usize = 300;
-/// Answers to a question, unless the request says how many.
+/// The default number of results.
 const ANSWERS: usize = 10;
 
 pub async fn faq(

@@ -42,7 +42,7 @@ pub async fn customer_search(
 ) -> Result<Json<api::DeskMatches>, ApiError> {
     reader.require_agent()?;
     let text = search_text(&query)?.to_owned();
-    // Bytes, because one Chinese character is a whole surname.
+    // Counts bytes, because a single Chinese character can be a whole surname.
     if text.len() < 2 {
         let next = "enter at least two letters of a name, a phone number or a customer id";
         return Err(ApiError::bad_request("the search text is too short", next));

@@ -1,6 +1,6 @@
-//! The screens of agents: all that one shows in one answer, and the commands that agents give there.
+//! The agent desktop: its full state in one response, and the commands that agents issue from it.
 //!
-//! With an agent's token, a command writes only to that agent's own calls.
+//! With an agent token, a command may only write to that agent's own calls.
 
 use axum::Json;
 use axum::extract::Query;
@@ -60,7 +60,7 @@ pub(crate) async fn annotate_call(
     }
 }
 
-/// The note on a call as it is to be kept.
+/// Sanitises a call note, and restores any masked numbers in it.
 fn note_on(reader: &Reader, call: CallId, note: Option<String>) -> Result<Option<String>, ApiError> {
     let note = note.map(|text| notes::sanitise(&text)).transpose()?;
     match note {
@@ -115,7 +115,7 @@ async fn end_talk(reader: &Reader, (id, tenant): (String, TenantId), action: api
     notes::commit_final(reader, (call, &replaced), &command).await
 }
 
-/// Keeps what an agent has begun to write about a talk.
+/// Saves an agent's wrap-up draft.
 async fn keep(reader: &Reader, (id, tenant): (String, TenantId), draft: WrapUpDraft) -> Result<(), ApiError> {
     let agent = reader.agent().ok_or_else(|| {
         let what = "only agents can save drafts";
@@ -126,18 +126,18 @@ async fn keep(reader: &Reader, (id, tenant): (String, TenantId), draft: WrapUpDr
     notes::commit_debounced(reader, about, Command::Crm { id, tenant, change }).await
 }
 
-/// The wish for a case as its writer means it, who may have been shown only the ends of the numbers in it.
+/// Restores masked numbers in a case request from the agent's saved draft.
 fn whole_wish(reader: &Reader, call: CallId, mut wish: api::CaseRequest) -> Result<api::CaseRequest, ApiError> {
     let mask = &reader.mask;
     let agent = reader.own_agent().filter(|_| !mask.shows_numbers());
     let draft = agent.and_then(|row| view::desktop::draft_of(&row));
     let before = draft.filter(|draft| draft.call == call.to_string());
     let before = before.and_then(|draft| draft.case);
-    // The texts of another case are none of this one.
+    // A draft for a different case does not apply.
     let Some(before) = before.filter(|before| before.case == wish.case) else {
         return Ok(wish);
     };
-    // A text that the draft lacks was shown as the case has it, and is put back from there.
+    // A value missing from the draft was displayed from the case itself, and is restored from there.
     let restore = |text: &mut Option<String>, before: Option<&String>| {
         if let (Some(text), Some(before)) = (text, before) {
             *text = mask.restore_masked(text, before);
@@ -159,7 +159,7 @@ fn answer_named(result: &str) -> Result<OfferResult, ApiError> {
     })
 }
 
-/// Notes how a customer has answered the offer on the card.
+/// Records the customer's response to the offer in the screen pop.
 async fn answer(reader: &Reader, (id, tenant): (String, TenantId), call: String, result: &str) -> Result<(), ApiError> {
     let call = parse_call_id(call)?;
     let result = answer_named(result)?;
@@ -183,7 +183,7 @@ async fn follow(
     reader.commit(&command).await.map(drop)
 }
 
-/// A note as its writer means it, who may have been shown only the ends of the numbers in it.
+/// Restores masked numbers in a note from its previously stored text.
 fn whole_note(reader: &Reader, call: CallId, text: String) -> Result<String, ApiError> {
     if reader.mask.shows_numbers() {
         return Ok(text);

@@ -13,7 +13,7 @@ use strowger_service::reader::{ApiState, Bypass};
 
 use super::pages;
 
-/// Plain text without a framing policy, so that the integrator reads it in the frame.
+/// Plain text without a framing policy, so that the integrator can read it inside the frame.
 const REFUSAL: &str = "This website may not embed the agent desktop. Add its origin to embed_origins under [tenant].\n";
 
 #[derive(Deserialize)]
@@ -36,7 +36,7 @@ pub(super) fn routes() -> Router<ApiState> {
         )
 }
 
-/// Lets a page of the login popup reach the frame that opened it.
+/// Removes the COOP header, so that the login popup can reach the frame that opened it.
 pub(crate) async fn keep_opener(mut response: Response) -> Response {
     response.headers_mut().remove("cross-origin-opener-policy");
     response

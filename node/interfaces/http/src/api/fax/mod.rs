@@ -1,4 +1,4 @@
-//! Sending and listing faxes. Each is a conversation whose first message has the document.
+//! Sending and listing faxes. Each fax is a conversation whose first message holds the document.
 
 use axum::Json;
 use axum::body::{Body, to_bytes};
@@ -35,7 +35,7 @@ routes! {
     fax_send => send,
 }
 
-/// Each conversion takes a core, and holds its document in memory.
+/// Limits concurrent conversions, since each occupies a CPU core and holds its document in memory.
 static CONVERSIONS: Semaphore = Semaphore::const_new(2);
 
 pub async fn lines(reader: Reader) -> Result<Json<Vec<api::FaxLine>>, ApiError> {
@@ -79,7 +79,7 @@ pub async fn send(reader: Reader, Query(envelope): Query<FaxEnvelope>, body: Bod
     show(reader, Path(id.to_string())).await
 }
 
-/// A line without a queue is only for tokens without a scope.
+/// A line without a queue is usable only by unscoped tokens.
 fn usable_lines<'s>(reader: &Reader, site: &'s Site) -> Vec<&'s str> {
     let is_own = |queue: &QueueName| reader.works_for(site, queue);
     let usable =

@@ -1,4 +1,4 @@
-//! Tries what flows look up.
+//! Tests the data dips used by IVR flows.
 
 use std::time::Instant;
 
@@ -37,8 +37,8 @@ pub async fn test(
     Ok(Json(tested))
 }
 
-/// Answers what an imagined caller looks up, on a thread that may block. After some seconds there are no
-/// answers any more: `strowger` does not wait much longer for the whole way.
+/// Resolves a simulated caller's data dips; must run on a blocking thread. Once a few seconds have passed, further
+/// lookups go unanswered, since the CLI will not wait much longer for the whole simulation.
 pub(crate) fn dry_run_resolver(
     context: &NodeContext,
     tenant: &TenantId,

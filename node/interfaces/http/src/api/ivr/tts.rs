@@ -1,4 +1,4 @@
-//! Texts as callers hear them: as a file, or at a phone.
+//! TTS previews, as an audio file or played to a phone.
 
 use axum::Json;
 use axum::extract::Query;
@@ -24,7 +24,7 @@ pub(crate) fn site_voice(context: &NodeContext) -> SiteSynthesizer {
     SiteSynthesizer::new(voices, &context.state.read(), store)
 }
 
-/// A text in the voice that was asked for, or in that of the site.
+/// Validates a text, and pairs it with the requested voice or the site's default.
 pub(crate) fn utterance(reader: &Reader, text: &str, voice: Option<String>) -> Result<Utterance, ApiError> {
     let letters = text.chars().count();
     if !text.contains(char::is_alphanumeric) || letters > limits::TEXT_LETTERS_MAX {
@@ -59,7 +59,7 @@ pub async fn play(
 ) -> Result<Json<serde_json::Value>, ApiError> {
     let tenant = reader.site()?.tenant.clone();
     let utterance = utterance(&reader, &wish.text, wish.voice)?;
-    // The node that calls the phone may be another one, and gets the sound as well.
+    // Another node may place the call, so share the audio with it.
     let voices = reader.tts();
     let spoken = voices.synthesize_and_share(&utterance, limits::TEXT_SPOKEN).await;
     spoken.map_err(|why| why.to_diagnostic(&utterance.text))?;

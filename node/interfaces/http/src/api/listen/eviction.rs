@@ -1,4 +1,5 @@
-//! Makes room for newcomers when all places are taken: a token that has many loses one, or else a stranger.
+//! Evicts a connection when all slots are taken: one from a token over its quota, or else one with the lowest
+//! authentication rank.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
@@ -16,7 +17,7 @@ enum Work {
     #[default]
     Idle,
     Answering,
-    /// It has become a WebSocket. These have limits of their own.
+    /// Upgraded to a WebSocket, which has its own limits.
     WebSocket,
 }
 
@@ -27,23 +28,22 @@ struct Shown {
     work: Work,
 }
 
-/// Whether a connection has shown a valid token; then strangers do not get its place. In the extensions of each
-/// request.
+/// A connection's authentication state, which protects it from eviction. Stored in the extensions of each request.
 #[derive(Clone, Debug, Default)]
 pub struct ConnectionAuth(Arc<Mutex<Shown>>);
 
 impl ConnectionAuth {
-    /// The rank of connections that are not ended for a newcomer, unless their token has too many.
+    /// The rank of connections that are never evicted, unless their token exceeds its quota.
     pub const KEPT: u8 = 2;
 
-    /// Notes that the connection has shown a valid token: `rank` 1 for one of the many agents, and
-    /// [`ConnectionAuth::KEPT`] for somebody who keeps the place.
+    /// Records that the connection presented a valid token: `rank` is 1 for agents, which are numerous, and
+    /// [`ConnectionAuth::PROTECTED`] for principals that keep their slot.
     pub fn mark_authenticated(&self, rank: u8) {
         let mut shown = self.0.lock();
         shown.rank = shown.rank.max(rank);
     }
 
-    /// Notes the token, if it may have only its share of the places.
+    /// Records the token, if it is subject to the per-token share.
     pub fn set_token(&self, token: Option<TokenId>) {
         self.0.lock().token = token;
     }
@@ -52,7 +52,7 @@ impl ConnectionAuth {
         self.0.lock().rank
     }
 
-    /// Awaits the answer to a request. Meanwhile the connection is not idle.
+    /// Awaits a response, marking the connection as busy in the meantime.
     pub(super) async fn track_request<B, E>(
         self,
         answering: impl Future<Output = Result<Response<B>, E>>,
@@ -68,8 +68,8 @@ impl ConnectionAuth {
     }
 }
 
-/// Ends a connection of the token that has the most, if these are more than `share`: the oldest idle one, or else
-/// the oldest. With `source`, only connections of this address count.
+/// Evicts a connection of the token that holds the most, if that is more than `quota`: its oldest idle connection, or
+/// else its oldest. With `source`, only that address's connections count.
 pub(super) fn evict_over_quota(
     held: &mut HashMap<IpAddr, Connections>,
     source: Option<IpAddr>,
@@ -91,8 +91,8 @@ pub(super) fn evict_over_quota(
     end(held, *source, *number)
 }
 
-/// Ends the oldest connection of the lowest rank, of the address that has the most of them, if that
-/// are more than the newcomer's address has.
+/// Evicts the oldest lowest-rank connection of the address that has the most of them, provided that is more than the
+/// new connection's address holds (`source_count`).
 pub(super) fn evict_lowest_rank(held: &mut HashMap<IpAddr, Connections>, own: usize) -> Option<OwnedSemaphorePermit> {
     let all = held.values().flat_map(BTreeMap::values);
     let lowest = all.map(|one| one.proven.rank()).min()?;
@@ -117,7 +117,7 @@ pub(super) fn evict_lowest_rank(held: &mut HashMap<IpAddr, Connections>, own: us
     end(held, source, number)
 }
 
-/// Ends a connection, and gives its place.
+/// Closes a connection and returns its permit.
 fn end(held: &mut HashMap<IpAddr, Connections>, source: IpAddr, number: u64) -> Option<OwnedSemaphorePermit> {
     let connections = held.get_mut(&source)?;
     let ended = connections.remove(&number)?;

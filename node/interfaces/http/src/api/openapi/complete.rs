@@ -54,7 +54,8 @@ fn complete_operation(method: &str, path: &str, operation: &mut Value) {
     }
 }
 
-/// Gives each variant a named schema that includes the `common` fields. Generators cannot take `allOf` over `oneOf`.
+/// Gives each variant a named schema that includes the `common` fields, since generators cannot handle `allOf` around
+/// `oneOf`.
 fn add_union(schemas: &mut Value, name: &str, common: &Value, variants: impl Iterator<Item = Value>) {
     let mut mapping = Map::new();
     let mut shared = common["properties"].clone();

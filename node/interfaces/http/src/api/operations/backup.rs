@@ -1,4 +1,4 @@
-//! A backup, as a body that is read while it is taken.
+//! Streams a backup while it is being taken.
 
 use axum::extract::Query;
 use axum::http::header;
@@ -12,9 +12,9 @@ use strowger_service::reader::Unscoped;
 
 pub async fn download(Unscoped(context): Unscoped, Query(contents): Query<BackupQuery>) -> Result<Response, ApiError> {
     let body = backup_stream::stream(&context, contents.recordings).await?;
-    // Without a majority nothing can be noted, and a backup is needed all the more.
+    // Without quorum nothing can be audited, but that is when a backup is needed most.
     match audit_request(&context).await {
-        // The token was revoked, and this node had not heard of it yet.
+        // The token was revoked, but this node had not applied the revocation yet.
         Err(ApiError(why)) if why.code == code::UNAUTHORIZED => return Err(ApiError(why)),
         Err(ApiError(why)) => {
             tracing::warn!(%why, "backup could not be recorded in the audit log");

@@ -1,11 +1,9 @@
-//! The event stream over WebSocket (RFC 6455), which can be resumed from a cursor.
+//! The WebSocket (RFC 6455) event stream, resumable from a cursor.
 //!
-//! Nothing is buffered for a reader: events are read from the rows when the reader can take
-//! them. A reader that is too slow is closed with code 1008. If the event of a cursor is not
-//! stored any more, the answer is a `resync` error and code 4000. A reader that has seen more
-//! at another node than this one has applied is closed with code 1013: nothing is lost, and any
-//! other node can go on. When the reader's token is revoked or ends, so does the stream, with code
-//! 4001.
+//! Nothing is buffered per subscriber: events are read from the stored rows as the subscriber consumes them. A slow
+//! subscriber is closed with code 1008. If the cursor's event is no longer retained, the subscriber gets a `resync`
+//! error and code 4000. If the cursor is ahead of this node's applied index, it is closed with code 1013: nothing is
+//! lost, and it can resume on another node. When the token is revoked or expires, the stream closes with code 4001.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,28 +32,28 @@ use tokio::time::{Instant, timeout};
 
 use crate::limits;
 
-/// Close code: begin anew, since events after the cursor are not stored any more.
+/// Close code: resync, since the events after the cursor are no longer retained.
 const CLOSE_RESYNC: u16 = 4000;
-/// Close code: the reader is too slow (RFC 6455 §7.4.1, policy).
+/// Close code: slow consumer (RFC 6455 §7.4.1, policy violation).
 const CLOSE_SLOW: u16 = 1008;
-/// Close code: this node shuts down.
+/// Close code: this node is shutting down.
 const CLOSE_ENDING: u16 = 1001;
 /// Close code: try another node (RFC 6455 §7.4.2, registered as "try again later").
 const CLOSE_BEHIND: u16 = 1013;
 /// Close code: internal error.
 const CLOSE_ERROR: u16 = 1011;
-/// Close code: the reader's token is not valid any more.
+/// Close code: the token has expired or was revoked.
 const CLOSE_REVOKED: u16 = 4001;
-/// How long a reader waits whose cursor is ahead of this node. Then it is sent elsewhere: it
-/// has read from a node that had applied more.
+/// How long to wait for this node to reach a cursor from a more up-to-date node, before sending the subscriber
+/// elsewhere.
 const CATCH_UP: Duration = Duration::from_secs(3);
 
-/// The events of every queued call. A coalescing stream sends one of each type per batch.
+/// Events emitted for every queued call. A coalescing stream sends one of each type per batch.
 const ROUTINE: [&str; 7] =
     ["agent.state", "call.arrived", "call.queued", "call.offered", "call.ringing", "call.answered", "call.bridged"];
 /// A coalescing stream reads this often under sustained load.
 const COALESCE_INTERVAL: Duration = Duration::from_millis(100);
-/// It saves up unused reads for this long, so that the events of an isolated call are not delayed.
+/// Unused reads accumulate for this long, so that the events of an isolated call are not delayed.
 const COALESCE_BURST: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,7 +91,7 @@ pub async fn connect(
     })?;
     let coalesces = from.coalesce == Some(true);
     let upgrade = upgrade
-        // A page offers this one beside its token, and breaks off if it is not taken.
+        // Browsers offer this subprotocol alongside the token, and abort unless it is accepted.
         .protocols(["strowger"])
         // Every poll of the socket zeroes this buffer.
         .read_buffer_size(256)
@@ -104,7 +102,7 @@ pub async fn connect(
     }))
 }
 
-/// A place among the readers, given back when dropped.
+/// An event subscriber slot, released on drop.
 struct Place {
     context: Arc<NodeContext>,
     name: String,
@@ -114,12 +112,12 @@ impl Place {
     fn take(context: &Arc<NodeContext>, bearer: &Principal) -> Option<Self> {
         let mut readers = context.readers.0.lock();
         let all: usize = readers.values().sum();
-        // A client's tokens share one allowance, because its administrator can create more.
+        // A client's tokens share one quota, because its administrator can create more.
         let name = bearer.scope.client().map_or_else(|| bearer.name.clone(), |client| format!("\0{client}"));
         let own = readers.get(&name).copied().unwrap_or(0);
         let (most, kept) = match bearer.role {
             Role::Admin => (limits::EVENT_READERS_MAX, 0),
-            // One token cannot keep the others out.
+            // A single token must not lock the others out.
             Role::Supervisor | Role::Agent | Role::Reader | Role::User | Role::Auditor => {
                 (limits::EVENT_READERS_PER_TOKEN, limits::EVENT_READERS_KEPT)
             }
@@ -146,7 +144,7 @@ enum End {
     Left,
     /// Closed by us with this code.
     Close(u16, &'static str),
-    /// Its cursor is too old.
+    /// The cursor is too old.
     Resync,
 }
 
@@ -217,7 +215,7 @@ async fn stream(
             paced_to = paced_to.max(Instant::now()) + COALESCE_INTERVAL;
             tokio::time::sleep(paced_to.duration_since(Instant::now() + COALESCE_BURST)).await;
         }
-        // Mark first, then read: nothing that is applied meanwhile is missed.
+        // Mark before reading, so that entries applied in between are not missed.
         applied.mark_unchanged();
         let left = loop {
             if let Some(bearer) = context.principal_for(author) {
@@ -257,7 +255,7 @@ async fn stream(
     }
 }
 
-/// A stream with an agent's token counts as their desktop and inbox.
+/// A stream with an agent token counts as that agent's open desktop and inbox.
 async fn report_connected(context: &NodeContext, scope: &AccessScope) {
     context.report_desktop_open(scope);
     if let AccessScope::Agent(agent, _) = scope {
@@ -265,7 +263,7 @@ async fn report_connected(context: &NodeContext, scope: &AccessScope) {
     }
 }
 
-/// The key to read after.
+/// Resolves the start position to the key after which to read.
 async fn begin(context: &NodeContext, start: Start) -> Result<Vec<u8>, End> {
     match start {
         Start::Now => Ok(event_key(context.state.read().meta.index, u32::MAX).to_vec()),
@@ -287,7 +285,7 @@ async fn begin(context: &NodeContext, start: Start) -> Result<Vec<u8>, End> {
     }
 }
 
-/// True when no node has an entry of this index: an entry committed just now has a lower one.
+/// True if the index is beyond the end of the cluster's log, which a newly committed entry with a lower index proves.
 async fn is_unknown(context: &NodeContext, index: u64) -> bool {
     let command = encode_command(&Command::Tick);
     let (_, committed) = context.cluster.propose_indexed(command, CATCH_UP).await;
@@ -308,7 +306,7 @@ fn sees(
     }
 }
 
-/// An event without the withheld numbers of its call.
+/// Redacts the withheld numbers of the event's call.
 fn redact(context: &NodeContext, rows: &dyn RowsRead, scope: &AccessScope, event: api::Event) -> api::Event {
     let named = || event.fields.get("call")?.as_str()?.parse().ok();
     match event.entity.parse().ok().or_else(named) {
@@ -317,7 +315,7 @@ fn redact(context: &NodeContext, rows: &dyn RowsRead, scope: &AccessScope, event
     }
 }
 
-/// Sends the next events. True when there may be more.
+/// Sends the next batch of events. Returns true if there may be more.
 async fn batch(
     context: &NodeContext,
     socket: &mut WebSocket,

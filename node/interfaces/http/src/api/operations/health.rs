@@ -1,4 +1,4 @@
-//! Whether the process runs, whether the node is ready, and its metrics.
+//! Liveness, readiness and metrics endpoints.
 
 use std::sync::atomic::Ordering;
 
@@ -22,7 +22,7 @@ pub async fn live(Bypass(context): Bypass) -> impl IntoResponse {
         .into_iter()
         .filter(|(_, status)| status.is_down())
         .map(|(task, _)| format!("task {task} keeps crashing"));
-    // Not while it catches up, which a restart would only delay.
+    // Catching up does not fail liveness, since a restart would only prolong it.
     let fence = context.cluster.unavailable().filter(|state| !state.is_catching_up());
     let why: Vec<String> =
         crashing.chain(fence.map(|state| state.to_string())).chain(context.sign_of_life.describe_stall()).collect();
@@ -44,8 +44,8 @@ pub async fn files(
     })))
 }
 
-/// Warnings that no call shows until it is late, each with what to do: backups that are missing, and phones that
-/// log in as unknown extensions.
+/// Latent problems that calls would not reveal until too late, each with its remedy: overdue backups, and phones
+/// registering as unknown extensions.
 fn notes(context: &NodeContext) -> Vec<String> {
     let alarms = context.alarms(&AccessScope::Everything).into_iter();
     let noted = [code::BACKUP_LATE, code::ACCOUNT_UNKNOWN];
@@ -58,7 +58,7 @@ pub async fn ready(Bypass(context): Bypass, ConnectInfo(peer): ConnectInfo<Peer>
     let why = context.unready_reasons();
     let status = if why.is_empty() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     let mut answer = json!({ "ready": why.is_empty(), "why": why });
-    // While calls hang, the notes may wait for the same lock.
+    // During a stall, building the notes could block on the same lock.
     if peer.0.ip().is_loopback() && context.sign_of_life.describe_stall().is_none() {
         answer["notes"] = json!(notes(&context));
     }
@@ -133,7 +133,7 @@ pub async fn metrics(Bypass(context): Bypass) -> impl IntoResponse {
     ([(header::CONTENT_TYPE, kind)], body)
 }
 
-/// Tasks of the runtime on which requests are answered.
+/// The number of live tasks on the API runtime.
 fn own_tasks() -> u64 {
     let metrics = tokio::runtime::Handle::current().metrics();
     u64::try_from(metrics.num_alive_tasks()).unwrap_or(u64::MAX)

@@ -21,7 +21,7 @@ use strowger_service::view::operations::jobs as view;
 
 use crate::api::call::cdrs::parse_range;
 
-/// Entries of a list, which is built in memory.
+/// Maximum entries in a list, since it is built in memory.
 pub(super) const LISTED_MAX: usize = 10_000;
 const LISTED_DEFAULT: usize = 100;
 const STATES: [JobState; 5] =
@@ -117,7 +117,7 @@ fn check_campaign(context: &NodeContext, name: &str) -> Result<(), ApiError> {
 
 struct Filter {
     query: api::JobFilter,
-    /// The given fields, for the audit log.
+    /// The filter fields that were set, for the audit log.
     terms: Vec<String>,
     states: Vec<JobState>,
     period: std::ops::Range<TimeMs>,

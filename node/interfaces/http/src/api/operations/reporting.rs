@@ -13,7 +13,7 @@ use strowger_service::commit::audit_request;
 use strowger_service::error::{ApiError, Body};
 use strowger_service::reader::Unscoped;
 
-/// A slower node is shown as unknown.
+/// A node that takes longer to respond is shown as unknown.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(800);
 /// A rebuild waits for the running batch.
 const REBUILD_TIMEOUT: Duration = Duration::from_secs(8);

@@ -1,4 +1,4 @@
-//! Campaigns: their figures, a trial of their rules, and pauses.
+//! Campaigns: statistics, dry runs of their selection rules, and pausing.
 
 use axum::Json;
 use axum::extract::{Path, Query};
@@ -70,8 +70,8 @@ pub async fn test_rule(
     Ok(Json(tried(&portion, mask.hides_names())))
 }
 
-/// The customer after whom a trial goes on. The place is written in such a way that it never looks like a telephone
-/// number, which some are not shown.
+/// Parses a dry run's cursor. It is hex-encoded so that it never looks like a phone number, which would be masked for
+/// some principals.
 fn customer_at(text: &str) -> Result<CustomerId, ApiError> {
     let id = hex::decode(text).ok();
     let id = id.and_then(|id| String::from_utf8(id).ok());
@@ -85,7 +85,7 @@ fn tried(portion: &CandidateBatch, hides_names: bool) -> api::CampaignDryRun {
     let people = portion.found.iter().map(view::outbound::tasks::candidate);
     let people = people.map(|mut person| {
         if hides_names {
-            // The reasons have values of the customer.
+            // The explanation contains customer data.
             person.name = HIDDEN.to_owned();
             person.why.clear();
         }

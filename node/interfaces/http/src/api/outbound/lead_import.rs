@@ -156,7 +156,7 @@ async fn import(
     Ok((total, last))
 }
 
-/// Validates all of an upload but its rows.
+/// Validates everything in an upload except its rows, and returns the batch template.
 fn empty_batch(
     reader: &Reader,
     campaign: &CampaignName,
@@ -206,7 +206,8 @@ fn headings(upload: &api::TaskUpload) -> Result<Vec<String>, ApiError> {
     Ok(headings)
 }
 
-/// Applies a batch to the preview if there is one, and else to the cluster. Below feature level 3, the rows become plain tasks.
+/// Applies a batch to the preview if there is one, otherwise to the cluster. Below feature level 3, the rows become
+/// plain tasks.
 async fn commit(
     reader: &Reader,
     preview: &mut Option<LeadPreview>,

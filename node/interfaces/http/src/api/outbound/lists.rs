@@ -85,7 +85,7 @@ pub async fn leads(
     });
     let (after, limit) = (after.transpose()?, page_limit(query.limit).max(1));
     let (tasks, last) = reader.blocking(move |reader| reader.leads(&list, after, limit)).await?;
-    // In hexadecimal, so that the line is not masked as a phone number.
+    // Hexadecimal, so that the line number is not masked as a phone number.
     let next = last.map(|(line, id)| format!("{id}_{line:x}"));
     Ok(Json(api::TaskPage { tasks, next }))
 }

@@ -1,4 +1,4 @@
-//! Tasks of campaigns, the commands with which agents work them off, and the numbers that nobody may dial.
+//! Campaign tasks, the agent commands that process them, and the DNC list.
 
 use axum::Json;
 use axum::extract::{Path, Query};
@@ -87,7 +87,7 @@ pub async fn edit(
     }
     let zone = TimeZone::get(&site.timezone).unwrap_or(TimeZone::UTC);
     let at = match wish.due.trim() {
-        // The time has to lie ahead when the change is committed.
+        // The time must still be in the future when the change is committed.
         "now" => reader.now().plus(limits::CALL_BACK_NOW_MS),
         due => parse_time(Some(due), &zone)?.unwrap_or_default(),
     };
@@ -247,7 +247,7 @@ pub(crate) async fn run_task_command(
     }
 }
 
-/// The time of the next call, and the agent who will make it, unless anybody may.
+/// Parses a follow-up time, and returns it with the assigned agent (`None` if any agent may call).
 fn agreed(reader: &Reader, at: &str, anybody: bool) -> Result<(TimeMs, Option<AgentId>), ApiError> {
     let at = parse_time(Some(at), &reader.zone())?.unwrap_or_default();
     Ok((at, reader.agent().filter(|_| !anybody)))
@@ -260,7 +260,7 @@ fn again(reader: &Reader, talk: WritableCall, at: &str, anybody: bool) -> Result
     Ok(TaskChange::Again { task: task.id, at, agent })
 }
 
-/// The next call with the party of a talk, as it is written with the end of that talk.
+/// Builds the follow-up task submitted with a call's wrap-up.
 pub(crate) fn follow_up_task(reader: &Reader, call: CallId, wish: api::NextCall) -> Result<NewTask, ApiError> {
     let site = reader.site()?;
     let (due, agent) = agreed(reader, &wish.at, wish.anybody)?;

@@ -16,7 +16,7 @@ use strowger_service::reader::Unscoped;
 use strowger_service::security::principal::{Principal, set_audit_target};
 use strowger_service::view::pbx::blocklist::blocked_caller;
 
-/// Caller patterns in one request, so that its log entry does not delay calls.
+/// Maximum caller patterns per request, so that its log entry does not delay calls.
 const PATTERNS_MAX: usize = 1_000;
 
 pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::BlockedCaller>> {
@@ -71,7 +71,6 @@ pub async fn remove(Unscoped(context): Unscoped, Path(caller): Path<String>) -> 
     Ok(Json(json!({ "caller": key.1 })))
 }
 
-/// Normalises caller patterns.
 pub(crate) fn patterns(site: &Site, texts: &[String]) -> Result<BTreeSet<String>, ApiError> {
     if texts.len() > PATTERNS_MAX {
         return Err(ApiError::bad_request(

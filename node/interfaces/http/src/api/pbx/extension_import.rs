@@ -1,4 +1,4 @@
-//! Imports of extensions: validated with line numbers, sealed and put in force.
+//! Extension imports: validates the rows with line numbers, seals the passwords and activates the site.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -115,7 +115,7 @@ async fn commit_follow_me(context: &NodeContext, changes: BTreeMap<Extension, Fo
     None
 }
 
-/// The import, from either kind of body.
+/// Parses the import from a CSV or JSON body.
 fn wanted(headers: &HeaderMap, wish: ExtensionImportQuery, body: &[u8]) -> Result<api::ExtensionImport, ApiError> {
     match as_csv(headers, body)? {
         Some(text) => Ok(api::ExtensionImport {
@@ -129,7 +129,7 @@ fn wanted(headers: &HeaderMap, wish: ExtensionImportQuery, body: &[u8]) -> Resul
     }
 }
 
-/// The text of a body that is a table in CSV; `None` if it is JSON.
+/// The body as CSV text; `None` if it is JSON.
 pub(crate) fn as_csv<'b>(headers: &HeaderMap, body: &'b [u8]) -> Result<Option<&'b str>, ApiError> {
     let kind = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let kind = kind.split(';').next().unwrap_or_default().trim();

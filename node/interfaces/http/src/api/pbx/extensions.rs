@@ -13,7 +13,7 @@ pub async fn extensions(Unscoped(context): Unscoped) -> Json<Vec<api::ExtensionI
     Json(all_extensions(&context).await)
 }
 
-/// All extensions, with what events tell of their phones.
+/// All extensions, each with its last rejected login from the event log.
 async fn all_extensions(context: &NodeContext) -> Vec<api::ExtensionInfo> {
     let mut refused = failed_logins::failures_by_extension(context).await;
     let mut list = view::pbx::extensions(&context.state.read());

@@ -1,5 +1,5 @@
-//! Numbers that commands name: written as people write them, and meant as if the extension
-//! concerned dialled them.
+//! Normalises the numbers in commands: they are entered in any common format, and interpreted as if the extension had
+//! dialled them.
 
 use strowger_api::Action;
 use strowger_dialplan::directory::Directory;
@@ -8,7 +8,7 @@ use strowger_model::pbx::forwarding::{ForwardChange, ForwardRequest, ForwardWhen
 use strowger_service::reader::Reader;
 use strowger_supervisor::task;
 
-/// The same command, with its numbers as the site writes them. Takes some time with a large site.
+/// Normalises the numbers in a command to the site's format. Can be slow on a large site.
 pub async fn normalise_action(reader: &Reader, mut action: Action) -> Action {
     if let Action::ExtensionFollowMe { numbers: Some(numbers), .. } = &mut action {
         *numbers = normalise_numbers(reader, std::mem::take(numbers)).await;
@@ -25,7 +25,7 @@ pub async fn normalise_action(reader: &Reader, mut action: Action) -> Action {
     action
 }
 
-/// Numbers as the site writes them; without a site as they are.
+/// Normalises numbers to the site's format; without a site they are returned unchanged.
 pub(crate) async fn normalise_numbers(reader: &Reader, numbers: Vec<String>) -> Vec<String> {
     let site = reader.site().ok();
     let Some(site) = site.filter(|_| numbers.iter().any(|number| !number.is_empty())) else {
@@ -43,8 +43,8 @@ pub(crate) async fn normalise_numbers(reader: &Reader, numbers: Vec<String>) -> 
     finding.await.unwrap_or(given)
 }
 
-/// The change that a command asks for. The numbers are in the order of [`ForwardWhen::ALL`]; an
-/// empty one ends the forward.
+/// Builds the forwarding change for a command. The numbers are in the order of [`ForwardWhen::ALL`]; an empty one
+/// cancels that forward.
 pub fn forward_request(anew: bool, to: [Option<String>; 4], no_answer_s: Option<u64>) -> ForwardRequest {
     let changes = ForwardWhen::ALL.into_iter().zip(to);
     let changes = changes.filter_map(|(when, to)| {

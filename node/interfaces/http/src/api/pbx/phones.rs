@@ -1,4 +1,4 @@
-//! Phones that set themselves up: added, listed, removed, and allowed to fetch their password again.
+//! Auto-provisioned phones: adding, listing, removing, and re-enabling the password download.
 
 use axum::Json;
 use axum::body::Bytes;
@@ -89,7 +89,7 @@ pub async fn import(
     let (mut added, mut changed) = (count(None), count(Some(false)));
     let all = added + changed + count(Some(true));
     let url = phones.first().and_then(|phone| {
-        // The phones may be of several makers.
+        // The phones may be from different vendors.
         strowger_site::phones::url(&site, phone.mac, None, context.phone_files.ports())
     });
     if !wanted.dry_run && !phones.is_empty() {
@@ -131,7 +131,7 @@ fn mac_of(text: &str) -> Result<Mac, ApiError> {
     mac.map_err(|error| ApiError::bad_request(error.to_string(), "see `strowger phone list`"))
 }
 
-/// Commits phones; how many were added and changed.
+/// Commits phones, and returns how many were added and changed.
 async fn put(context: &NodeContext, phones: Vec<PhoneSpec>, replace: bool) -> Result<(u64, u64), ApiError> {
     let command = Command::PhonesAdd { phones, replace };
     match context.commit(&command).await? {

@@ -17,7 +17,7 @@ use strowger_service::view::pbx::route::RouteDryRun;
 
 use crate::limits;
 
-/// The time that a request names; now unless it names one.
+/// Parses a request's time, defaulting to now.
 pub(crate) fn time_asked(context: &NodeContext, at: Option<&String>, zone: &TimeZone) -> Result<TimeMs, ApiError> {
     let Some(text) = at else {
         return Ok(context.now());

@@ -14,7 +14,7 @@ use strowger_sip::trace::{account_thread, options_thread, phone_thread};
 
 use crate::api::call::ladder::{collect_sip_messages, message};
 
-/// The latest messages shown of each method.
+/// The number of most recent messages shown per method.
 const MESSAGES_MAX: usize = 40;
 
 pub async fn trunk_trace(

@@ -39,7 +39,7 @@ pub async fn open_review(reader: Reader, Body(new): Body<api::NewReview>) -> Det
     respond(&reader, id, None).await
 }
 
-/// The contact with this id, if the bearer sees it. A recording stands for its call.
+/// The contact with this id, if it is visible to the principal. A recording id resolves to its call.
 pub(super) fn contact(reader: &Reader, text: &str) -> Result<Contact, ApiError> {
     let call = |id: CallId| reader.row::<CdrRow>(id).map(|_| Contact::Call(id));
     let found = if let Ok(id) = text.parse::<InteractionId>() {
@@ -74,7 +74,7 @@ pub async fn score_review(reader: Reader, Path(id): Path<String>, Body(new): Bod
     act(&reader, row, action).await
 }
 
-/// A client's staff cannot revise or uphold somebody else's score, which may be on the client's statement.
+/// A client's staff cannot revise or uphold another reviewer's score, which may appear on the client's statement.
 fn permit_ruling(reader: &Reader, row: &ReviewRow) -> Result<(), ApiError> {
     if reader.scope.is_client_scope() && row.current().is_some_and(|score| score.by != reader.name) {
         return Err(reader.forbid("may not revise or uphold another reviewer's score"));
@@ -156,7 +156,7 @@ async fn propose(reader: &Reader, change: ReviewChange) -> Result<ReviewId, ApiE
     }
 }
 
-/// The review, once this node has applied the change.
+/// Returns the review once this node has applied the change.
 async fn respond(reader: &Reader, id: ReviewId, before: Option<ReviewRow>) -> Detail {
     let row = reader
         .wait_stored(move |reader| reader.row::<ReviewRow>(id).filter(|row| Some(row) != before.as_ref()))

@@ -20,7 +20,8 @@ use strowger_service::view::acd::agent_name;
 use super::edits::contact;
 use crate::api::call::cdrs::parse_period;
 
-/// Resolves names and prefixes. Agents and clients filter literally, since they cannot list all they may name.
+/// Resolves names and prefixes. For agents and clients the filter is taken literally, since they cannot list every name
+/// that they may filter by.
 fn resolve_filter(mut query: ReviewFilter, reader: &Reader) -> Result<ReviewFilter, ApiError> {
     if matches!(reader.scope, AccessScope::Everything | AccessScope::Queues(..)) {
         query.agent = reader.resolve_filter(StatsGrouping::Agent, query.agent.as_deref())?;

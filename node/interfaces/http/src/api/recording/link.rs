@@ -10,8 +10,8 @@ use strowger_service::security::principal::{AuditedAction, with_principal};
 
 use super::serve_audio;
 
-/// Plays the recording of a link. It works as long as the token with which it was made, and as long as that
-/// token sees the recording.
+/// Plays a link's recording. The link is valid only while the token that created it is valid and can access the
+/// recording.
 pub async fn open(Bypass(context): Bypass, Path(pass): Path<String>, headers: HeaderMap) -> Result<Response, ApiError> {
     let unknown = || ApiError::not_found("link; it may have expired");
     let link = PlaybackLink::verify(&context.vault, &pass, context.now()).ok_or_else(unknown)?;

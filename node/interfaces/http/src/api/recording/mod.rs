@@ -1,7 +1,7 @@
-//! Recordings: the list, their sound, links for a browser, and marks that supervisors leave. Instead of a
-//! recording, a request may name its call.
+//! Recordings: listing, audio, playback links, and supervisors' ratings. A request may give a call id in place of a
+//! recording id.
 //!
-//! Before somebody hears one, the audit trail says so (`heard`).
+//! Every playback is written to the audit log before any audio is served.
 
 pub mod link;
 
@@ -103,7 +103,7 @@ pub async fn download_audio(
     }
 }
 
-/// The sound of a message in a mailbox, with one channel.
+/// Serves a voicemail's audio in mono.
 pub(super) async fn serve_voicemail(
     reader: &Reader,
     id: RecordingId,
@@ -120,7 +120,7 @@ pub(super) async fn serve_voicemail(
     Ok((damage, wav_answer((range, length), Sound::from(part.to_vec()))).into_response())
 }
 
-/// A WAV file with so many bytes, or the range of it that was asked for.
+/// A response for a WAV file of `length` bytes, or for the requested range of it.
 fn wav_answer((range, length): (Option<(u64, u64)>, u64), sound: Sound) -> Response {
     let (from, to) = range.unwrap_or((0, length));
     let headers = [
@@ -140,8 +140,7 @@ fn wav_answer((range, length): (Option<(u64, u64)>, u64), sound: Sound) -> Respo
     response
 }
 
-/// The bytes that a request wants of a file with so many: from the first on, up to the second one. `None`
-/// for all.
+/// Parses the Range header for a file of `length` bytes into a half-open range. `None` means the whole file.
 fn range(headers: &HeaderMap, length: u64) -> Option<(u64, u64)> {
     let range = headers.get(header::RANGE)?.to_str().ok()?;
     let (from, last) = range.strip_prefix("bytes=")?.split_once('-')?;
@@ -154,7 +153,7 @@ fn range(headers: &HeaderMap, length: u64) -> Option<(u64, u64)> {
     Some((from, to.min(length))).filter(|(from, to)| from < to)
 }
 
-/// Finds the sound of a recording, and notes who hears it. The returned headers report damage.
+/// Opens a recording's audio and audits the playback. The returned headers report damaged audio.
 async fn found(
     reader: &Reader,
     (id, listener): (RecordingId, String),
@@ -207,14 +206,14 @@ pub async fn play(
     play_on_phone(&reader, row.tenant, row.id, wish.at).await
 }
 
-/// Rings the phone of an extension, and plays a recording or a message there.
+/// Rings an extension and plays a recording or voicemail to it.
 pub(super) async fn play_on_phone(
     reader: &Reader,
     tenant: TenantId,
     id: RecordingId,
     extension: String,
 ) -> Result<Json<serde_json::Value>, ApiError> {
-    // Somebody else may sit at that phone.
+    // Audit the extension too, since another person may answer that phone.
     set_audit_target(&format!("{id} at {extension}"));
     reader.audio(id, false).await?;
     let wish = Dial { plays: Some(id), ..Dial::new(Extension::from(extension), id.to_string()) };

@@ -1,4 +1,4 @@
-//! The audit trail: which commands people and programs gave, newest first.
+//! The audit log: commands issued by users and API clients, newest first.
 
 use axum::Json;
 use axum::extract::Query;

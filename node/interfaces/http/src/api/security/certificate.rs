@@ -48,7 +48,7 @@ pub async fn remove(Unscoped(context): Unscoped) -> Result<Json<Value>, ApiError
     Ok(Json(json!({ "removed": true })))
 }
 
-/// The certificate as this node has it.
+/// The installed certificate, as stored on this node.
 pub(crate) fn installed(context: &NodeContext) -> Option<PublicCertificate> {
     let tenant = tenant(&context.state.read())?;
     let plain = context.vault.named_secret(&*context.cluster.rows(), &tenant, &Extension::from(SECRET))?;

@@ -1,5 +1,4 @@
-//! Extensions whose phones were refused lately for a wrong password. The events `login.failed` tell of
-//! them, whichever node refused them.
+//! Extensions whose phones recently failed authentication, derived from the `login.failed` events of all nodes.
 
 use std::collections::BTreeMap;
 
@@ -12,13 +11,13 @@ use strowger_service::reverse_scan::ReverseScan;
 
 use crate::limits;
 
-/// Says of each extension with a wrong password since when and from where, in words. In a busy exchange
-/// it goes back no further than the newest [`limits::LOGIN_PAGES`] pages of events.
+/// Describes when and from where each extension last sent a wrong password. Scans at most the newest
+/// [`limits::LOGIN_PAGES`] pages of events.
 pub async fn failures_by_extension(context: &NodeContext) -> BTreeMap<String, String> {
     let (rows, now) = (context.cluster.rows(), context.now());
     let end = context.cluster.stats().applied + 1;
     let reading = strowger_supervisor::blocking(move || read(&*rows, end, now));
-    // An account is an extension, or a phone with several.
+    // An account is an extension, or a phone with several extensions.
     let mut refused = BTreeMap::new();
     let accounts = reading.await;
     let state = context.state.read();
@@ -32,7 +31,7 @@ pub async fn failures_by_extension(context: &NodeContext) -> BTreeMap<String, St
     refused
 }
 
-/// The last failure of each account, by the events before the entry `end`.
+/// The last failure of each account, from the events before log index `end`.
 fn read(rows: &dyn RowsRead, end: u64, now: TimeMs) -> BTreeMap<String, String> {
     let mut pages = ReverseScan::new(Table::Event, end);
     let mut found = BTreeMap::new();
@@ -55,7 +54,7 @@ fn read(rows: &dyn RowsRead, end: u64, now: TimeMs) -> BTreeMap<String, String> 
     found
 }
 
-/// The account of a failed login, and what happened.
+/// The account and description of a failed login event.
 fn failure(event: &EventRow, now: TimeMs) -> Option<(String, String)> {
     if event.kind != "login.failed" {
         return None;

@@ -1,5 +1,4 @@
-//! Access tokens: created, listed and revoked; and the file in which each node keeps the admin
-//! token for operators' commands.
+//! Creating, listing and revoking access tokens, and each node's admin token file for the CLI.
 
 use std::sync::Arc;
 
@@ -63,7 +62,7 @@ pub async fn create(reader: Reader, Body(mut wish): Body<api::TokenRequest>) -> 
     }
 }
 
-/// For how long a token is valid, ms.
+/// Validates a token lifetime in days and converts it to ms.
 fn lifetime(days: Option<u64>) -> Result<Option<u64>, ApiError> {
     let most = TOKEN_MS_MAX / DAY_MS;
     match days {
@@ -76,7 +75,7 @@ fn lifetime(days: Option<u64>) -> Result<Option<u64>, ApiError> {
     }
 }
 
-/// Validates the name, role and scope of a token or user. `next` is the advice of an error.
+/// Validates the name, role and scope of a token or user. `next` is the hint attached to errors.
 pub(crate) fn token_spec(
     wish: api::TokenRequest,
     tenant: TenantId,
@@ -166,7 +165,7 @@ pub async fn renew_admin(Unscoped(context): Unscoped) -> Result<Json<api::AdminT
     }
 }
 
-/// Keeps the admin token in force in the file of this node, until the node ends.
+/// Keeps this node's token file in sync with the current admin token until shutdown.
 pub(crate) async fn sync_admin_token_file(context: Arc<NodeContext>) {
     let Some(data) = context.gauges.data_dir() else {
         return;

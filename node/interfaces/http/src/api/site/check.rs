@@ -1,4 +1,4 @@
-//! Says in words what a site file does, and names all of its mistakes. Nothing is changed.
+//! Validates a site file, describes what it does and lists all of its errors. Nothing is changed.
 
 use axum::Json;
 use strowger_api as api;
@@ -61,7 +61,7 @@ pub async fn check(
     Ok(Json(report))
 }
 
-/// The forwards that the router needs, if the site has one in front of it.
+/// The port forwarding that the NAT router needs, if the site is behind one.
 fn forwards(context: &NodeContext, site: &Site) -> Option<api::SiteTopic> {
     let public = site.public.as_ref()?;
     Some(api::SiteTopic {
@@ -70,7 +70,7 @@ fn forwards(context: &NodeContext, site: &Site) -> Option<api::SiteTopic> {
     })
 }
 
-/// The reasons why this exchange would refuse a site that is valid by itself.
+/// The reasons why this cluster would reject an otherwise valid site.
 async fn refusals(
     context: &NodeContext,
     site: &Site,

@@ -104,7 +104,7 @@ pub async fn edit_site(Bypass(context): Bypass, Body(request): Body<api::SiteEdi
         let row = context.site_row()?;
         versions::check_base(request.base, row.version)?;
         match attempt(&context, &row, &request).await {
-            // If another node's change won, edit its version instead.
+            // If another node's change won the race, retry against its version.
             Err(refused) if refused.0.code == code::REFUSED && attempts < limits::SITE_EDIT_ATTEMPTS => {
                 versions::await_version(&context, row.version + 1).await;
                 if context.site_row()?.version == row.version {
@@ -136,7 +136,7 @@ async fn attempt(context: &Arc<NodeContext>, row: &SiteRow, request: &api::SiteE
     editor.confine_uploads(&mut edits, &mut upload.attachments);
     let (mut draft, mut upload) = blocking(context, move || {
         editor.edit(&mut draft, &edits, &versions::attachments(&upload)?)?;
-        // Any other upload could pose as a secret file.
+        // Drop all other uploads, which could pose as secret files.
         upload.attachments.retain(|path, _| draft.replaced.contains(path));
         upload.text = draft.text();
         Ok((draft, upload))
@@ -151,7 +151,7 @@ async fn attempt(context: &Arc<NodeContext>, row: &SiteRow, request: &api::SiteE
         voice.incomplete_error().map_or(Ok(read), Err)
     })
     .await?;
-    // A race that is already lost stays out of the log.
+    // Fail early on a lost race, to keep it out of the log.
     versions::check_base(Some(row.version), context.site_row()?.version)?;
     let unskilled = unskilled(&row.site, &read.site);
     let submission =
@@ -184,7 +184,7 @@ fn unskilled(old: &Site, new: &Site) -> Vec<String> {
     warnings
 }
 
-/// Replaces the line number of a text that the author never saw with the section and key there.
+/// Replaces the line number in the generated text, which the author never saw, with the section and key at that line.
 fn explain(mut fault: OperatorError, text: &str, is_client: bool) -> OperatorError {
     let line = fault.place.take().and_then(|place| place.strip_prefix(FILE)?.split(':').nth(1)?.parse::<usize>().ok());
     let lines: Vec<&str> = text.lines().take(line.unwrap_or(0)).map(str::trim).collect();
@@ -198,7 +198,7 @@ fn explain(mut fault: OperatorError, text: &str, is_client: bool) -> OperatorErr
     fault
 }
 
-/// Withholds what concerns the rest of the site from a supervisor.
+/// Hides details about the rest of the site from a supervisor.
 pub(crate) fn redact(mut change: api::SiteChange, before: &Site) -> JsonResult<api::SiteChange> {
     let bearer = Principal::current()?;
     if bearer.role != Role::Admin {
@@ -210,7 +210,7 @@ pub(crate) fn redact(mut change: api::SiteChange, before: &Site) -> JsonResult<a
     Ok(Json(change))
 }
 
-/// Permits a supervisor's rollback only if it equals an edit that they may make.
+/// Permits a supervisor's rollback only if it is equivalent to an edit that they may make.
 pub(crate) async fn permit_rollback(
     context: &NodeContext,
     active: &SiteRow,

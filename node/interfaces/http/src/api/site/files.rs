@@ -1,5 +1,5 @@
-//! Files that a site names. The exchange gives them back, and takes the secrets it has when their files do not come
-//! along: a site can be applied again although its folder is lost.
+//! Files referenced by a site. They can be downloaded again, and stored secrets substitute for secret files missing
+//! from an upload, so a site can be reapplied even if its directory is lost.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,12 +16,12 @@ use strowger_site::kept::{SecretFile, SecretOwner, secret_files};
 
 pub(crate) struct MissingSecretFiles {
     files: Vec<SecretFile>,
-    /// The site in force, whose secrets stand in for them.
+    /// The active site, whose secrets substitute for the missing files.
     present: Arc<Site>,
 }
 
-/// Puts secrets of the site in force in the place of files that did not come along. Where there is none, the reader of
-/// the site reports the file as missing.
+/// Substitutes the active site's secrets for files missing from the upload. Without a stored secret, the site parser
+/// reports the file as missing.
 pub(crate) fn fill_stored_secrets(context: &NodeContext, upload: &mut api::SiteUpload) -> MissingSecretFiles {
     let present = context.site().unwrap_or_default();
     let mut files = secret_files(&upload.text);
@@ -30,7 +30,7 @@ pub(crate) fn fill_stored_secrets(context: &NodeContext, upload: &mut api::SiteU
     for file in &files {
         let own = secret(context, &present, &file.of);
         let one = known.entry(&file.path).or_insert_with(|| own.clone());
-        // A file cannot stand for two secrets.
+        // One file cannot hold two different secrets.
         if *one != own {
             *one = None;
         }
@@ -44,7 +44,7 @@ pub(crate) fn fill_stored_secrets(context: &NodeContext, upload: &mut api::SiteU
 }
 
 impl MissingSecretFiles {
-    /// Refuses a site that would send a stored secret to another place than before.
+    /// Rejects a site that would send a stored secret to a different destination.
     pub(crate) fn check(&self, new: &Site) -> Result<(), OperatorError> {
         let mut files = self.files.iter();
         let other = files.find(|file| !file.of.has_same_destination(&self.present, new));
@@ -71,14 +71,14 @@ fn secret(context: &NodeContext, site: &Site, of: &SecretOwner) -> Option<String
     }
 }
 
-/// A file that the site names.
+/// Reads a file referenced by the site.
 ///
 /// # Errors
-/// The site has no such file, or no node that can be reached has it.
+/// Fails if the site has no such file, or no reachable node has it.
 pub(crate) async fn read_bytes(context: &NodeContext, site: &Site, path: &str) -> Result<Vec<u8>, ApiError> {
     let id = site.files.get(path).copied();
     let id = id.ok_or_else(|| ApiError::not_found(format!("file \"{path}\" in the site configuration")))?;
-    // Another node may have it.
+    // Fetch it from another node if necessary.
     context.blobs.repair_one(&context.cluster, id).await;
     let bytes = context.blobs.store().get(id).await;
     let bytes = bytes.ok_or_else(|| {

@@ -1,4 +1,4 @@
-//! Site changes that give a name to another holder: warnings about what stays behind, and the refusal of those whose
+//! Site changes that reassign a name to a new owner: warns about the data left behind, and rejects the change if the
 //! data cannot be separated.
 
 use std::ops::Range;
@@ -21,7 +21,7 @@ use strowger_service::crm::customers::read_blocking;
 use strowger_service::error::ApiError;
 use strowger_state::State;
 
-/// How the warning about the voicemail of a name that changes hands begins.
+/// Prefix of the warning about the voicemail of a reassigned name.
 pub(super) const VOICEMAIL_WARNING: &str = "the previous holder's voicemail";
 
 /// Checks the change from version `base` to `site`, and returns its warnings.
@@ -67,7 +67,7 @@ pub(super) async fn check(
     Ok(warnings)
 }
 
-/// Warns of portal users whose extension stays, but passes to an agent or another client.
+/// Warns about portal users whose extension is reassigned to an agent or another client.
 fn displaced_users(state: &State, site: &Site, handovers: &[NameHandover<'_>]) -> Vec<String> {
     let warnings = state.users.values().filter_map(|user| {
         let (name, number) = (user.name(), user.access.extension.as_ref()?);
@@ -84,7 +84,7 @@ fn id_range(term: &NameTerm) -> Option<Range<u64>> {
     Some(term.from.first_id..term.until?.first_id)
 }
 
-/// Work that the next holder would be given, and how to resolve that.
+/// Live work that the new owner would inherit, and how to resolve it.
 fn live_obstacle(state: &State, tenant: &TenantId, handover: NameHandover<'_>) -> Option<(&'static str, &'static str)> {
     let name = handover.name;
     match handover.kind {

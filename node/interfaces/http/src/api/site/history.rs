@@ -28,12 +28,12 @@ use super::{edits, secret_history, versions};
 use crate::api::call::cdrs::parse_range;
 use crate::limits;
 
-/// Each diff parses a site file.
+/// Capped because each diff parses a site file.
 const DIFFS_MAX: usize = 20;
 
 struct Version {
     row: SiteRow,
-    /// What the token may read of it; empty unless diffs are requested, and `None` if a file is unavailable.
+    /// The settings that the token may read; empty unless diffs are requested, and `None` if a file is unavailable.
     settings: Option<Settings>,
 }
 
@@ -100,7 +100,7 @@ impl History<'_> {
         let Some(row) = row.await? else {
             return Ok(None);
         };
-        // An unreadable version must not keep the others from being listed and restored.
+        // An unreadable version must not prevent the others from being listed and restored.
         let settings = self.settings(&row).await.ok();
         Ok(Some(Arc::new(Version { row, settings })))
     }

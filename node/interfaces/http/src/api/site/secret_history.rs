@@ -1,6 +1,6 @@
-//! Passwords and other secrets of earlier versions of the site. When a version replaces or drops one, it is set aside
-//! under another name, with the number of the last version in which it was in force. A return to an earlier version
-//! brings back what was in force then, so phones and trunks log in as before.
+//! Secrets of earlier site versions. When a version replaces or drops a secret, it is archived under a versioned name
+//! with the last version in which it was active. A rollback restores the secrets that were active then, so phones and
+//! trunks authenticate as before.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,14 +21,14 @@ use strowger_site::range;
 use super::versions::SealedSecret;
 
 pub(crate) struct RestoredSecrets {
-    /// Those of trunks, look-ups and webhooks, and those of extensions that have another one now.
+    /// The secrets of trunks, lookups and webhooks, and of extensions whose password has changed since.
     pub(crate) secrets: Vec<SealedSecret>,
-    /// Lines for the list of changes.
+    /// Lines for the diff.
     pub(crate) lines: Vec<String>,
 }
 
-/// The secrets to be set aside when `new` takes the place of the site in force, which has this version. `changes` are
-/// the secrets that come with it.
+/// The secrets to archive when `new` replaces the active site, whose version is `version`. `changes` are the secrets
+/// submitted with `new`.
 pub(crate) fn secrets_to_archive(
     context: &NodeContext,
     new: &Site,
@@ -41,7 +41,7 @@ pub(crate) fn secrets_to_archive(
     };
     let rows = context.cluster.rows();
     let kept = Kept { vault: &context.vault, rows: &*rows, tenant: &new.tenant };
-    // The password of a trunk belongs to its account, and goes with it.
+    // A trunk password is bound to its account, so it is archived when the account changes.
     let moved = present.trunks.keys().filter(|trunk| {
         let account = SecretOwner::Trunk((*trunk).clone());
         !account.has_same_destination(&present, new)
@@ -60,7 +60,7 @@ pub(crate) fn secrets_to_archive(
     changed.chain(gone).collect()
 }
 
-/// The secrets to be put in force with `earlier`, the site of this version.
+/// The secrets to restore along with `earlier`, the site at `version`.
 pub(crate) fn secrets_to_restore(context: &NodeContext, earlier: &Site, version: u64) -> RestoredSecrets {
     let rows = context.cluster.rows();
     let kept = Kept { vault: &context.vault, rows: &*rows, tenant: &earlier.tenant };
@@ -89,7 +89,7 @@ pub(super) fn changed_between(context: &NodeContext, old: &SiteRow, new: &SiteRo
 }
 
 fn describe<'n>(changed: impl Iterator<Item = &'n Extension>) -> Vec<String> {
-    // Only extensions have names without blanks.
+    // Only extensions' secret names contain no spaces.
     let (others, extensions): (Vec<&Extension>, Vec<&Extension>) =
         changed.partition(|name| name.as_str().contains(' '));
     let others = others.into_iter();
@@ -101,7 +101,7 @@ fn describe<'n>(changed: impl Iterator<Item = &'n Extension>) -> Vec<String> {
     lines
 }
 
-/// The names under which the secrets of a site are kept.
+/// The storage names of a site's secrets.
 fn names(site: &Site) -> BTreeSet<Extension> {
     let hosts = site.hosts_with_secret();
     let extensions = site.extensions.keys().cloned();
@@ -111,7 +111,7 @@ fn names(site: &Site) -> BTreeSet<Extension> {
     all.chain(hosts.keys().map(lookup_secret)).collect()
 }
 
-/// The secrets of a tenant, as they are kept.
+/// A tenant's stored secrets.
 struct Kept<'a> {
     vault: &'a Vault,
     rows: &'a dyn RowsRead,
@@ -123,7 +123,7 @@ impl Kept<'_> {
         self.rows.get(Table::Secret, &secret_key(self.tenant, name))
     }
 
-    /// True if the secret `name` that is in force is the one that is sealed for the name `other`.
+    /// True if the active secret `name` has the same value as `sealed`, which is sealed under the name `other`.
     fn is_present(&self, name: &Extension, other: &Extension, sealed: &[u8]) -> bool {
         let present = self.present(name);
         let same = |present: &Vec<u8>| {
@@ -133,7 +133,7 @@ impl Kept<'_> {
         present.as_ref().is_some_and(same)
     }
 
-    /// The secret in force under the name for that of this version.
+    /// The active secret, resealed under its archive name for `version`.
     fn set_aside(&self, name: &Extension, version: u64) -> Option<SealedSecret> {
         let sealed = self.present(name)?;
         let aside = versioned_secret(name, version);
@@ -141,8 +141,8 @@ impl Kept<'_> {
         Some((aside, sealed))
     }
 
-    /// The secrets of these names that were in force with a version, and the names of those that are others now. Those
-    /// of extensions are left out that are the same.
+    /// The secrets among `names` that were active at `version`, and the names of those that have changed since.
+    /// Unchanged extension secrets are omitted.
     fn of_version(&self, names: BTreeSet<Extension>, version: u64) -> (Vec<SealedSecret>, Vec<Extension>) {
         let aside = self.aside_since(version);
         let (mut secrets, mut changed) = (Vec::new(), Vec::new());
@@ -154,16 +154,15 @@ impl Kept<'_> {
                 secrets.extend(sealed.map(|sealed| (name.clone(), sealed)));
                 changed.push(name);
             } else if name.as_str().contains(' ') && aside.contains_key(&name) {
-                // The account or host has changed without its secret, which would be dropped with it. If none was set
-                // aside, the one in force stays, unless it is for another account or host.
+                // The account or host changed but the secret did not, so resubmit it or it would be dropped. If nothing
+                // was archived, the active secret is retained, unless it belongs to another account or host.
                 secrets.extend(self.present(&name).map(|sealed| (name, sealed)));
             }
         }
         (secrets, changed)
     }
 
-    /// The secrets that were in force with a version and were set aside since, by name, each with the name under
-    /// which it is kept now.
+    /// The secrets that were active at `version` and have since been archived, by name, each with its archive name.
     fn aside_since(&self, version: u64) -> BTreeMap<Extension, SealedSecret> {
         let prefix = secret_key(self.tenant, &Extension::from(EARLIER_SECRETS));
         let mut found = BTreeMap::new();
@@ -171,7 +170,7 @@ impl Kept<'_> {
             let key = std::str::from_utf8(&key).ok();
             let aside = key.and_then(|key| Some(key.split_once('\0')?.1));
             let of = aside.and_then(|aside| Some((aside, parse_versioned_secret(aside)?)));
-            // The first one from that version on was in force with it: they come in the order of versions.
+            // Keys sort by version, so the first one at or after `version` was active at that version.
             if let Some((aside, (name, last))) = of
                 && last >= version
             {
@@ -211,7 +210,7 @@ mod tests {
         let vault = Vault::new(|context| blake3::derive_key(context, &[7; 32]));
         let (tenant, extension) = (TenantId::from("t"), Extension::from("1020"));
         let mut rows = Rows::default();
-        // The passwords of the versions 1 to 4. In the third one the extension is not there.
+        // The passwords of versions 1 to 4. The extension does not exist in the third.
         let versions = [Some("a"), Some("b"), None, Some("c")];
         for (version, password) in (0..).zip(versions) {
             let kept = Kept { vault: &vault, rows: &rows, tenant: &tenant };

@@ -1,4 +1,4 @@
-//! Sites: validated with file and line, compared, sealed, distributed and put in force.
+//! Site versions: validation with file and line, diffing, sealing of secrets, replication and activation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -42,7 +42,7 @@ use crate::api::cluster::host_checks::{UploadedSiteFile, check_service_addresses
 use crate::api::ivr::tts::site_voice;
 use crate::limits;
 
-/// How the warning about the messages in removed voicemail boxes begins.
+/// Prefix of the warning about messages in removed mailboxes.
 pub(crate) const VOICEMAIL_WARNING: &str = "removed voicemail boxes contain";
 
 pub async fn upload(
@@ -91,7 +91,7 @@ pub(crate) async fn submit(
 ) -> JsonResult<api::SiteChange> {
     let SiteSubmission { file, base, dry_run, lacking, is_edit } = submission;
     require_single_tenant(context, &read.site.tenant)?;
-    // The keys of level 2 are gated by their values, in `apply` below.
+    // Level 2 keys are checked by value, in `activate`.
     let active = context.state.read().meta.feature_level.max(2);
     if let Some(key) = read.newest_key.as_ref().filter(|key| key.level > active) {
         let fault = inactive_level(&format!("`{}`", key.name), key.level);
@@ -129,7 +129,7 @@ pub(crate) async fn submit(
     apply(context, plan, read.site, read.text, secrets, generated).await
 }
 
-/// These values follow from absent keys, so they must not make a site need level 3.
+/// These values are defaults for absent keys, so they must not make a site require level 3.
 fn clear_level_3_defaults(site: &mut Site) {
     for campaign in site.records.campaigns.values_mut() {
         campaign.has_default_delays = false;
@@ -148,7 +148,7 @@ fn is_previous(context: &NodeContext, read: &ParsedSite, base: u64) -> bool {
     row.and_then(|value| decode_row::<SiteRow>(&value)).is_some_and(|row| row.text == read.text)
 }
 
-/// Generates the passwords of added extensions. Otherwise one that a rollback left behind would be reused, unseen.
+/// Generates passwords for added extensions. Otherwise a password left behind by a rollback would be silently reused.
 fn fresh_passwords(context: &NodeContext, read: &mut ParsedSite) -> Vec<api::GeneratedSecret> {
     let Some(active) = context.state.read().site(&read.site.tenant).cloned() else {
         return Vec::new();
@@ -163,7 +163,7 @@ fn fresh_passwords(context: &NodeContext, read: &mut ParsedSite) -> Vec<api::Gen
     secrets
 }
 
-/// Lets the passwords hold that were made for the site in force, whatever domain the new one has.
+/// Inherits the active site's realm, so that existing passwords stay valid if the domain changes.
 fn keep_realm(context: &NodeContext, new: &mut Site) {
     let state = context.state.read();
     if let Some(row) = state.sites.get(&new.tenant) {
@@ -176,13 +176,14 @@ fn is_in_force(context: &NodeContext, read: &ParsedSite) -> bool {
     row.is_some_and(|row| row.text == read.text && *row.site == read.site)
 }
 
-/// The version that `new` would replace. Compare sites outside the state lock: `apply`, and so every call, waits for it.
+/// The version that `new` would replace. Compare sites outside the state lock, since holding it blocks `apply` and thus
+/// every call.
 fn active_row(context: &NodeContext, new: &Site) -> Option<Arc<SiteRow>> {
     context.state.read().sites.get(&new.tenant).cloned()
 }
 
-/// The version in force, and the extensions imported into it. A change is worked out from both,
-/// so it is refused if the version has changed by the time of the commit.
+/// The active version and the extensions imported into it. A change is computed from both, so it is rejected if the
+/// version has changed by commit time.
 pub(crate) fn active_version(context: &NodeContext) -> (u64, site::import::ImportedExtensions) {
     let row = context.state.read().first_site().cloned();
     row.map_or_else(Default::default, |row| (row.version, site::import::imported_extensions(&row.site, &row.text)))
@@ -199,7 +200,7 @@ fn read(
     voice.incomplete_error().map_or(Ok(read), Err)
 }
 
-/// The files that came with a site, by their path in it.
+/// Decodes the files uploaded with a site, keyed by their path in it.
 pub(crate) fn attachments(upload: &api::SiteUpload) -> Result<BTreeMap<String, Vec<u8>>, OperatorError> {
     if upload.attachments.len() > limits::SITE_ATTACHMENTS_MAX {
         let next = format!("use at most {}", limits::SITE_ATTACHMENTS_MAX);
@@ -217,7 +218,7 @@ pub(crate) fn attachments(upload: &api::SiteUpload) -> Result<BTreeMap<String, V
     Ok(attachments)
 }
 
-/// Refuses a second tenant: commands do not name one yet.
+/// Rejects a second tenant, since commands do not carry one yet.
 pub(crate) fn require_single_tenant(context: &NodeContext, wanted: &TenantId) -> Result<(), ApiError> {
     match tenant(&context.state.read()) {
         Some(known) if known != *wanted => {
@@ -228,7 +229,7 @@ pub(crate) fn require_single_tenant(context: &NodeContext, wanted: &TenantId) ->
     }
 }
 
-/// A warning if the site sends e-mails, and this node knows no mail server.
+/// A warning if the site sends e-mail but this node has no mail server configured.
 pub(crate) fn mail_server_warning(context: &NodeContext, site: &Site) -> Option<String> {
     let is_mute = context.without_mail.load(Ordering::Relaxed);
     is_mute.then(|| warnings::missing_smtp_warning(site)).flatten()
@@ -237,7 +238,7 @@ pub(crate) fn mail_server_warning(context: &NodeContext, site: &Site) -> Option<
 /// The consequences of applying a site now.
 pub(crate) struct SitePlan {
     base: u64,
-    /// The earlier version that is put in force again.
+    /// The version being restored, for a rollback.
     rollback: Option<u64>,
     difference: Difference,
     calls: u64,
@@ -281,8 +282,7 @@ pub(crate) fn plan(context: &NodeContext, new: &Site, base: u64) -> SitePlan {
 }
 
 impl SitePlan {
-    /// Adds the phones that lose extensions with a new site. If an earlier version returns, they
-    /// keep them.
+    /// Adds diff lines for phones that lose extensions under the new site. On a rollback, phones keep their extensions.
     fn name_phones(&mut self, context: &NodeContext, new: &Site) {
         let state = context.state.read();
         let phones = state.phones.values().map(|row| &row.spec);
@@ -302,7 +302,7 @@ impl SitePlan {
         }
     }
 
-    /// Adds the trunks and extensions that get another password with a new site.
+    /// Adds diff lines for trunks and extensions whose password changes.
     fn name_passwords(&mut self, context: &NodeContext, new: &ParsedSite, secrets: &[SealedSecret]) {
         let changed: BTreeSet<&Extension> = secrets.iter().map(|(name, _)| name).collect();
         if let Some(row) = active_row(context, &new.site) {
@@ -324,13 +324,13 @@ impl SitePlan {
     }
 }
 
-/// A sealed password, and the name under which it is kept.
+/// A secret's storage name and sealed value.
 pub(crate) type SealedSecret = (Extension, Vec<u8>);
 
 pub(crate) type SealedSecrets = (Vec<SealedSecret>, Vec<api::GeneratedSecret>);
 
-/// Seals new and changed passwords, those of accounts at carriers and of look-ups as well, and generates
-/// missing ones.
+/// Seals new and changed secrets, including those of trunk accounts and lookups, and generates missing extension
+/// passwords.
 pub(crate) fn seal_secrets(context: &NodeContext, read: &ParsedSite) -> SealedSecrets {
     let rows = context.cluster.rows();
     let (tenant, realm) = (&read.site.tenant, read.site.realm());
@@ -394,7 +394,7 @@ pub(crate) async fn apply(
     activate(context, plan, site, text, secrets, generated).await
 }
 
-/// As [`apply`], for a request with another type of response.
+/// Like [`apply`], for requests with a different response type.
 pub(crate) async fn activate(
     context: &NodeContext,
     plan: SitePlan,

@@ -1,4 +1,4 @@
-//! Replay of the floor.
+//! Floor replay: the state of agents and queues at a past instant.
 
 use axum::Json;
 use axum::extract::Query;

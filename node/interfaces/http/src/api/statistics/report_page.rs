@@ -117,7 +117,7 @@ pub(super) fn parse_period(reader: &Reader, text: &str) -> Result<(TimeMs, TimeM
     cdrs::parse_period(reader, given(text).unwrap_or("today"))
 }
 
-/// The visible queue or client that `word` selects.
+/// Resolves `text` to a visible queue or client.
 pub(super) fn resolve(reader: &Reader, of: StatsGrouping, word: &str) -> Result<Option<String>, ApiError> {
     let known = reader.subjects(of);
     match reader.resolve_filter(of, given(word))? {
@@ -202,7 +202,7 @@ pub(crate) fn navigation(language: Language, translated: impl Fn(Language) -> St
     ]
 }
 
-/// Renders a page. An error appears on it and sets the status, so that the reader can correct the form.
+/// Renders a page. An error is shown on the page and sets the status, so that the user can correct the form.
 pub(crate) async fn respond(mut document: Document, error: Option<ApiError>) -> Result<Response, ApiError> {
     document.warnings.extend(error.iter().map(|ApiError(fault)| format!("{}; {}", fault.what, fault.next)));
     let status = error.map(|error| error.into_response().status()).unwrap_or_default();

@@ -1,5 +1,5 @@
-//! Figures, live and by intervals, made by [`strowger_statistics`]; the same in files, and the reports that
-//! the exchange writes by itself.
+//! Live and interval statistics from [`strowger_analytics::statistics`], their export as files, and the list of
+//! scheduled reports.
 
 use axum::Json;
 use axum::extract::Query;
@@ -26,7 +26,7 @@ pub async fn live_stats(reader: Reader, Query(live): Query<StatisticsQuery>) -> 
     reader.live_statistics(&live)
 }
 
-/// The intervals that a request means, and the time zone of the tenant.
+/// Parses a query into an interval selection, and returns it with the tenant's time zone.
 fn wanted(reader: &Reader, asked: IntervalQuery) -> Result<(IntervalSelection, TimeZone), ApiError> {
     let name = reader.resolve_filter(asked.of, asked.name.as_deref())?;
     let now = reader.now();
@@ -74,7 +74,7 @@ pub async fn download(
     file_response(made, reports::content_type(format)).await
 }
 
-/// The answer with a file, or the reason why there is none.
+/// Responds with a generated report file, or with the reason why it failed.
 pub(crate) async fn file_response(made: Result<TempReport, String>, kind: &'static str) -> Result<Response, ApiError> {
     let missing = |why: String| {
         let next = "narrow the range, or check this node's log";
@@ -98,7 +98,7 @@ pub async fn list(Unscoped(context): Unscoped) -> Json<Vec<api::Report>> {
 }
 
 fn shown(name: &ReportName, spec: &ReportSpec, progress: Option<&JobCursor>) -> api::Report {
-    // Before the first one there is only the time from which on it counts.
+    // Until the first run, the cursor holds only the start time.
     let last = progress.filter(|row| row.node != NodeId::default());
     api::Report {
         name: name.to_string(),

@@ -1,4 +1,4 @@
-//! Saved reports, within the login's scope and mask.
+//! Saved reports, run within the principal's scope and mask.
 
 use axum::Json;
 use axum::extract::{Path, Query};
@@ -58,7 +58,7 @@ fn own_client(reader: &Reader) -> Option<&str> {
     reader.scope.client().map(ClientName::as_str)
 }
 
-/// The login's restrictions, narrowed to the selected queue and client.
+/// The principal's restrictions, narrowed to the selected queue and client.
 fn viewer(reader: &Reader, queue: Option<&str>, client: Option<&str>) -> Viewer {
     let context = Bypass::from_reader(reader);
     let state = context.state.read();

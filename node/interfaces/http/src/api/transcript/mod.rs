@@ -1,4 +1,4 @@
-//! Transcripts: reading, search, and transcription on request. Whoever may hear a recording may read its transcript.
+//! Transcripts: reading, search, and on-demand transcription. Access to a recording implies access to its transcript.
 
 use std::time::{Duration, Instant};
 
@@ -28,7 +28,7 @@ routes! {
     transcript_request => request,
 }
 
-/// After this time, a search returns what it has, with a cursor.
+/// After this time, a search returns its partial results with a cursor.
 const SCAN_TIME: Duration = Duration::from_secs(1);
 const STATES: [&str; 3] = ["pending", "done", "failed"];
 
@@ -67,7 +67,7 @@ pub async fn search(
     scan.await.map(Json)
 }
 
-/// A recording's transcript as the bearer may see it.
+/// A recording's transcript, as visible to the principal.
 fn view(reader: &Reader, recording: &RecordingRow) -> Result<api::Transcript, ApiError> {
     let mut row: TranscriptRow = reader.find(&recording.id.to_string())?;
     if let Some(name) = &row.pending_at
@@ -78,7 +78,7 @@ fn view(reader: &Reader, recording: &RecordingRow) -> Result<api::Transcript, Ap
     Ok(shown(recording, &row, &row.utterances))
 }
 
-/// Writes an audit entry, once an hour for each token and subject.
+/// Writes an audit entry, at most once an hour per token and subject.
 async fn audit(reader: &Reader, subject: &str) -> Result<(), ApiError> {
     let key = format!("{} transcript {subject}", author_key(reader.author));
     reader.audit_once(key).await
@@ -146,7 +146,7 @@ impl Search {
         })
     }
 
-    /// Walks the recordings, whose rows are small, and reads only the transcripts of those that pass the filters.
+    /// Scans the recording rows, which are small, and reads only the transcripts of those that pass the filters.
     fn page(&self, reader: &Reader, before: u64) -> api::TranscriptPage {
         let wanted = self.query.last.unwrap_or(limits::PAGE_DEFAULT).clamp(1, limits::PAGE_MAX);
         let started = Instant::now();

@@ -16,7 +16,7 @@ pub async fn trunks(Unscoped(context): Unscoped) -> Json<Vec<api::Trunk>> {
     Json(all_trunks(&context))
 }
 
-/// All trunks, with the addresses for which their host names stand.
+/// All trunks, with the resolved addresses of their destinations.
 fn all_trunks(context: &NodeContext) -> Vec<api::Trunk> {
     let mut list = view::trunk::trunks(&context.state.read());
     for trunk in &mut list {

@@ -1,4 +1,4 @@
-//! The field names that a request body's schema allows. Serde cannot report the others within flattened structs and
+//! The field names that a request body's schema allows. Serde cannot report unknown fields inside flattened structs and
 //! tagged enums.
 
 use std::collections::BTreeMap;

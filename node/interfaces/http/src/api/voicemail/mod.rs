@@ -1,4 +1,4 @@
-//! Mailboxes: their messages, and the sound of these.
+//! Voicemail boxes, their messages and audio.
 
 use axum::Json;
 use axum::extract::Path;
@@ -62,7 +62,7 @@ pub async fn play(
     Body(wish): Body<PlaybackTarget>,
 ) -> Result<Json<serde_json::Value>, ApiError> {
     let row = reader.find_voicemail(&id)?;
-    // Agents ring their own phones only.
+    // Agents may ring only their own phones.
     let is_agent = matches!(reader.scope, AccessScope::Agent(..));
     let at = ScopedResource::Extension(&wish.at);
     if is_agent && !reader.sees(at) {

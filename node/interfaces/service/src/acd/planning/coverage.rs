@@ -1,4 +1,4 @@
-//! Scheduled agents against the forecast need.
+//! Scheduled agents against the forecast requirement.
 //!
 //! Queues that share agents are staffed as one pool: rounding up per queue would overstaff, and count agents twice.
 

@@ -27,9 +27,9 @@ pub(super) const INTERVAL_MS: u64 = 2 * QUARTER_MS;
 /// Days read for a quick forecast, and for handling time and patience.
 const QUICK_DAYS: i64 = 182;
 const RECENT_DAYS: i64 = 28;
-/// Abandoned calls from which patience is estimated.
+/// Minimum number of abandoned calls for estimating patience.
 const ABANDONED_MIN: u64 = 30;
-/// Fewer forecast calls in an interval need no agent; otherwise one stray call would staff a night for months.
+/// An interval with a lower forecast needs no agent; otherwise one stray call would staff the night shift for months.
 const CALLS_MIN: f64 = 0.25;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -49,7 +49,7 @@ pub(super) struct Demand {
 }
 
 impl Demand {
-    /// The load of an interval with so many calls; `None` if it is negligible.
+    /// The load of an interval with this call volume; `None` if it is negligible.
     pub fn load_of(&self, calls: f64) -> Option<Load> {
         (calls >= CALLS_MIN).then(|| Load { calls_per_s: calls / f64::from(INTERVAL_MIN * 60), ..self.load })
     }
@@ -118,7 +118,7 @@ impl Planner<'_> {
         })
     }
 
-    /// The offered calls of whole days before `before`, and the totals of the last weeks.
+    /// The offered calls for whole days before `before`, and the totals of the last `RECENT_DAYS`.
     fn history(
         &self,
         queues: &BTreeSet<QueueName>,
@@ -141,7 +141,7 @@ impl Planner<'_> {
                 }
             })?;
         }
-        // A quarter without a row had no calls. Of an hour that DST repeats, the second pass is kept.
+        // An interval without a row had no calls. If DST repeats an hour, the second occurrence is used.
         let first = offered.keys().next().map_or(to, |at| strowger_analytics::statistics::day_start(*at, &self.zone));
         let quarters = (first.0..to.0).step_by(QUARTER_MS as usize).map(TimeMs);
         let quarters: BTreeMap<DateTime, u64> =
@@ -173,7 +173,7 @@ impl Planner<'_> {
                 .filter(|number| has_ivr && matches!(number.target, Target::Script(Script::Menu(_) | Script::Flow(_)))),
         );
         let is_always_open = numbers.is_empty() || numbers.iter().any(|number| number.hours.is_none());
-        // Holidays change the volume even where they close nothing.
+        // Holidays affect the call volume even for a queue that is always open.
         if is_always_open {
             numbers.extend(own);
         }

@@ -32,7 +32,7 @@ pub use self::next_hour::NextHour;
 /// A start and an exclusive end.
 pub type Period = (TimeMs, TimeMs);
 
-/// The site as one reader sees it at one moment.
+/// A snapshot of the site, restricted to one access scope.
 pub struct Planner<'c> {
     scope: AccessScope,
     context: &'c NodeContext,
@@ -63,7 +63,7 @@ impl<'c> Planner<'c> {
     /// Narrows the selection to an agent, or to a queue and its members.
     ///
     /// # Errors
-    /// One is unknown or out of scope.
+    /// The agent or queue is unknown or out of scope.
     pub fn select(&mut self, queue: Option<&str>, agent: Option<&str>) -> Result<(), ApiError> {
         if let Some(agent) = agent {
             if !self.agents.contains(&AgentId::from(agent)) {

@@ -1,4 +1,5 @@
-//! The agents that each queue needs in the next hour. The board never waits for a forecast: it shows the last one.
+//! Each queue's staffing requirement for the next hour. The dashboard shows the last forecast rather than wait for a
+//! new one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,7 +20,7 @@ const HOUR_MS: u64 = 3_600_000;
 /// Agents by queue and interval.
 type Needs = BTreeMap<String, BTreeMap<TimeMs, u32>>;
 
-/// A node's cache of the need, refreshed each hour and after a site change while the board is read.
+/// A per-node cache of the requirements, refreshed hourly and after a site change while the dashboard is in use.
 #[derive(Default)]
 pub struct NextHour {
     needs: Mutex<Needs>,
@@ -44,7 +45,7 @@ impl NextHour {
         });
     }
 
-    /// Gives each queue its peak need within the next hour.
+    /// Sets each queue's peak requirement within the next hour.
     pub fn fill(&self, queues: &mut [api::BoardQueue], now: TimeMs) {
         let needs = self.needs.lock();
         for queue in queues {

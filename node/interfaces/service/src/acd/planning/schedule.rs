@@ -21,9 +21,9 @@ use super::{Period, Planner, refusal};
 use crate::error::ApiError;
 use crate::view::acd::agent_name;
 
-/// How far ahead shifts may lie; a later date is a typo.
+/// How far ahead shifts may be scheduled; a later date is assumed to be a typo.
 const DAYS_AHEAD_MAX: u32 = 731;
-/// Entries of one agent and day, which bounds a row.
+/// Maximum entries per agent and day, which bounds the row size.
 const DAY_ENTRIES_MAX: usize = 96;
 
 impl Planner<'_> {
@@ -145,7 +145,7 @@ impl Planner<'_> {
                 return fail(what, "import both days together, or remove that shift");
             }
             let entries = days.entry((agent, day)).or_default();
-            // A time that DST skips moves an hour on, possibly past the start of the next entry.
+            // A time skipped by DST moves forward an hour, possibly past the start of the next entry.
             let start = entries.last().map_or(start, |previous| previous.end.max(start));
             if start < end {
                 entries.push(ShiftEntry { start, end, activity: shift.activity.clone() });

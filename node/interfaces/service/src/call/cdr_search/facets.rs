@@ -1,6 +1,6 @@
 //! CDR filters that need the site or CRM rows: free text, campaign, IVR, segment and product.
 //!
-//! Reports group calls with the same functions, so a figure and its list of calls agree.
+//! Reports group calls with the same functions, so a statistic and its drill-down agree.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -72,7 +72,7 @@ impl Facets {
             && self.product.as_ref().is_none_or(|id| products(rows, &self.site, row.call).contains(id))
     }
 
-    /// Only what the reader is shown can match; repeated searches would reveal anything else.
+    /// Only data visible to the principal can match; repeated searches would reveal anything else.
     pub(crate) fn matches(&self, rows: &dyn RowsRead, scope: &AccessScope, row: &CdrRow, term: &Term) -> bool {
         let has = |text: &str| text.to_lowercase().contains(&term.text);
         if row.attribution().queues().any(|queue| has(queue.as_str()))

@@ -17,7 +17,7 @@ use crate::search::{customer_query, scope_attribute};
 use crate::security::access_scope::AccessScope;
 use crate::view::acd::agent_name;
 
-/// The most customers or cases that a query lists. With more, matching calls are frequent enough for a scan.
+/// Maximum number of customers or cases listed in a query. Above it, matches are frequent enough for a scan.
 const OPERANDS_MAX: usize = 1_000;
 
 impl CdrSearchFilter {
@@ -67,7 +67,7 @@ impl Misses {
 }
 
 impl NumberFilter {
-    /// The calls or recordings that may have this number. It uses no digit that the mask hides.
+    /// Selects the calls or recordings that may have this number, without using any masked digit.
     pub fn index_query(&self) -> Query {
         let ending = self.common_ending();
         if self.mask.shows_numbers() && ending.len() == DIGITS_MIN {
@@ -82,7 +82,7 @@ impl NumberFilter {
         }
     }
 
-    /// The last digits that every matching number has. The area code or a route's prefix may supply the others.
+    /// The suffix that all matching numbers share. The area code or a route's prefix may supply the other digits.
     fn common_ending(&self) -> String {
         let Some(site) = &self.site else {
             return last_digits(&self.text, DIGITS_MIN);
@@ -118,7 +118,7 @@ impl Facets {
         let has = |text: &str| text.to_lowercase().contains(&term.text);
         let mut parts = Vec::new();
         if let Some(number) = &term.number {
-            // Candidates that hidden digits select would show in cursors and response times.
+            // Selecting candidates by masked digits would leak them through cursors and response times.
             if !number.mask.shows_numbers() {
                 return Query::Everything;
             }

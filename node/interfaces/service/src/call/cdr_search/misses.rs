@@ -1,4 +1,4 @@
-//! The calls behind a target's or canary's result.
+//! Drill-down from a target or canary result to its calls.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -21,11 +21,11 @@ use crate::limits;
 /// Selects calls that counted against a target.
 #[derive(Debug)]
 pub enum Misses {
-    /// By what was counted in a period.
+    /// Selects by the events counted in a period.
     Counted(Arc<Site>, Goal, Range<TimeMs>),
-    /// By review scores below the goal.
+    /// Calls with a review score below the goal.
     Reviewed(BTreeSet<CallId>),
-    /// The candidate's calls in this run of a canary that counted against the named target, or any.
+    /// Calls routed to the candidate in this canary run that missed the named target, or any target.
     Canary(u64, Option<String>),
 }
 

@@ -1,7 +1,7 @@
-//! Searches the stored call records by time, number, queue and agent, in either direction.
+//! Searches stored CDRs by time, number, queue and agent, in either direction.
 //!
-//! Records lie in the order in which calls ended, so the times of a search are found by bisection.
-//! The search index selects the candidates between them, or else all are read. Each batch reads a bounded number.
+//! CDRs are ordered by end time, so a time range is found by binary search. The search index selects candidates within
+//! the range; without it, every row is scanned. Each batch reads a bounded number of rows.
 
 pub mod facets;
 mod index_query;
@@ -34,33 +34,33 @@ use crate::security::access_scope::AccessScope;
 #[derive(Debug, Default)]
 pub struct CdrSearchFilter {
     pub scope: AccessScope,
-    /// The call began then or later, or `counted` was counted then or later.
+    /// Inclusive lower bound on the call's start, or on the time of the `counted` statistic.
     pub from: Option<TimeMs>,
-    /// The call began before this, or `counted` was counted before this.
+    /// Exclusive upper bound on the call's start, or on the time of the `counted` statistic.
     pub to: Option<TimeMs>,
-    /// The call was from, to or over a phone at this number.
+    /// The caller, the callee or one of the legs has this number.
     pub number: Option<NumberFilter>,
     pub queue: Option<String>,
     /// This agent answered the call or was offered it.
     pub agent: Option<String>,
-    /// The same for one of these agents.
+    /// Like `agent`, for any of these agents.
     pub team: Option<BTreeSet<AgentId>>,
     pub customer: Option<CustomerId>,
     pub disposition: Option<Disposition>,
-    /// The caller gave up before an answer.
+    /// Only abandoned calls.
     pub gave_up: bool,
     pub trunk: Option<String>,
     /// The call was answered for this client company.
     pub client: Option<String>,
-    /// This figure counts the call. Queue, agents and times are then those of the figure.
+    /// The call counts towards this statistic. The queue, agent and time filters then apply to the statistic.
     pub counted: Option<DrillDownStat>,
-    /// This outcome holds, or one below it. In a statement it is this one alone.
+    /// The final outcome is this one or a descendant. With `statement`, it must match exactly.
     pub outcome: Option<String>,
-    /// It is among these calls of the statement of a client company.
+    /// The call is in this subset of a client's billing statement.
     pub statement: Option<Arc<StatementCalls>>,
     /// Conditions that need further rows, and are therefore checked last.
     pub facets: Option<facets::Facets>,
-    /// Only calls behind a target or canary.
+    /// Only calls that counted against a target or canary.
     pub misses: Option<misses::Misses>,
 }
 
@@ -70,7 +70,7 @@ pub struct NumberFilter {
     site: Option<Arc<Site>>,
     text: String,
     complete: Option<E164>,
-    /// The things that the reader is not shown of numbers.
+    /// The principal's number masking.
     mask: Mask,
 }
 
@@ -80,14 +80,14 @@ impl NumberFilter {
         Self { complete: site.as_ref().and_then(|site| to_e164(site, &text)), site, text, mask: Mask::default() }
     }
 
-    /// The same for a reader with this mask, who finds hidden numbers only by what is shown of them. Else the hidden
-    /// digits would come out with enough searches.
+    /// Applies a mask, so that masked numbers match only by their visible part. Otherwise repeated searches would
+    /// reveal the hidden digits.
     pub fn with_mask(self, mask: Mask) -> Self {
         Self { mask, ..self }
     }
 
-    /// True if `own` is the same number, however both are written, or was dialled with the prefix of
-    /// a route that takes it off. A call that was refused has no leg with the number alone.
+    /// True if `candidate` is the same number in any format, or is that number dialled with a prefix that a route
+    /// strips. A refused call has no leg with the bare number.
     pub fn matches(&self, own: &str) -> bool {
         self.is_same(own) || self.without_prefix(own).is_some_and(|number| self.is_same(&number))
     }
@@ -135,7 +135,7 @@ impl CdrSearchFilter {
             })
     }
 
-    /// True if the figure counts the call for the queue and the agents, at the time that is asked for.
+    /// True if the call counts towards `stat` for the requested queue, agents and time range.
     fn is_counted(&self, row: &CdrRow, figure: DrillDownStat) -> bool {
         if figure == DrillDownStat::Outcomes {
             return row.counted_outcomes().iter().any(|one| {
@@ -153,7 +153,7 @@ impl CdrSearchFilter {
         self.from.is_none_or(|from| at >= from) && self.to.is_none_or(|to| at < to)
     }
 
-    /// True for something that was counted then for this queue and this agent, if these are asked for.
+    /// True if a counted event passes the time, queue and agent filters.
     fn fits_figure(&self, at: TimeMs, queue: Option<&QueueName>, agent: Option<&AgentId>) -> bool {
         let is_in = |team: &BTreeSet<AgentId>| agent.is_some_and(|agent| team.contains(agent));
         self.is_in_time(at)
@@ -172,7 +172,7 @@ impl CdrSearchFilter {
                 .any(|one| self.matches_outcome(&one.name))
     }
 
-    /// True for the outcome that is asked for, or one in its group. A statement has no groups.
+    /// True for the requested outcome or one in its group. Statements have no groups.
     fn matches_outcome(&self, name: &str) -> bool {
         let Some(wanted) = &self.outcome else {
             return true;
@@ -182,7 +182,7 @@ impl CdrSearchFilter {
         below.is_some_and(|below| below.is_empty() || is_group && below.starts_with('/'))
     }
 
-    /// The conditions beside time, queue and agent.
+    /// Applies the filters other than time, queue and agent.
     fn fits_otherwise(&self, row: &CdrRow) -> bool {
         let client = row.client.as_ref().map(ClientName::as_str);
         let mut legs = row.legs.iter();
@@ -224,28 +224,28 @@ pub enum Order {
     NewestFirst(u64),
 }
 
-/// A search under way.
+/// A search in progress.
 #[derive(Debug)]
 pub struct CdrScan {
     filter: CdrSearchFilter,
     newest_first: bool,
     /// Keys still to be read.
     left: Range<u64>,
-    /// Length of the next stretch that is read backwards.
+    /// Width of the next key range in a reverse scan.
     span: u64,
 }
 
-/// Stretch read first when going backwards: some hundred entries of the log.
+/// Initial key range of a reverse scan: a few hundred log entries.
 const FIRST_SPAN: u64 = 1 << 24;
 
-/// Some records, in the direction of the search, and the keys that are left after them.
+/// A page of rows in search order, and the key range that remains after it.
 struct Page {
     rows: Vec<Row>,
     left: Range<u64>,
 }
 
 impl CdrScan {
-    /// Finds where to begin and to end.
+    /// Computes the key range to scan.
     pub fn begin(filter: CdrSearchFilter, order: Order, rows: &dyn RowsRead) -> Self {
         let (newest_first, mut left) = match order {
             Order::OldestFirst(after) => {
@@ -255,7 +255,7 @@ impl CdrScan {
             Order::NewestFirst(before) => (true, 0..before),
         };
         if let Some(from) = filter.from {
-            // A call that began then or later also ended then or later.
+            // A call that started at or after `from` also ended at or after it.
             left.start = ended_since(rows, from, left.clone());
         }
         if let Some(excerpt) = &filter.statement {
@@ -269,12 +269,13 @@ impl CdrScan {
         Self { filter, newest_first, left, span: FIRST_SPAN }
     }
 
-    /// Reads on until `limit` records are found, a portion has been read or no record is left.
+    /// Scans until `limit` records match, the batch budget is spent or the range is exhausted.
     pub fn next_batch(&mut self, rows: &dyn RowsRead, limit: usize) -> Vec<(Vec<u8>, CdrRow)> {
         self.next_indexed(rows, &SearchIndex::default(), Query::Everything, limit)
     }
 
-    /// The same, reading only the index's candidates if it is available. Records outside `hint` may be skipped.
+    /// Like `next_batch`, but reads only the index's candidates if it is available. Records outside `hint` may be
+    /// skipped.
     pub fn next_indexed(
         &mut self,
         rows: &dyn RowsRead,
@@ -311,7 +312,7 @@ impl CdrScan {
         found
     }
 
-    /// The record to give as the beginning of a search that goes on here; `None` at the end.
+    /// The cursor from which to resume the search; `None` at the end.
     pub fn next_cursor(&self) -> Option<u64> {
         if self.left.is_empty() {
             None
@@ -348,8 +349,8 @@ impl CdrScan {
         Page { rows: page, left }
     }
 
-    /// Rows can only be read forwards, so stretches are read beginning at the end: longer ones if
-    /// few records are there, shorter ones if a page cannot hold them.
+    /// Storage only scans forwards, so key ranges are read starting from the end. The range widens where rows are
+    /// sparse and narrows when it overflows a page.
     fn page_back(&mut self, rows: &dyn RowsRead) -> Page {
         let Range { start, mut end } = self.left;
         while start < end {
@@ -374,26 +375,26 @@ impl CdrScan {
     }
 }
 
-/// The record of a call that is over, with its key.
+/// The CDR of an ended call, with its key.
 pub fn find_by_call(rows: &dyn RowsRead, call: CallId) -> Option<(Vec<u8>, CdrRow)> {
     let key = rows.get(Table::CdrByCall, &call.0.to_be_bytes())?;
     let row = decode_row(&rows.get(Table::Cdr, &key)?)?;
     Some((key, row))
 }
 
-/// The key of a record as a number; it is the record's id.
+/// Decodes a CDR key, which is the record's id.
 fn number_of(key: &[u8]) -> u64 {
     key.try_into().map_or(0, u64::from_be_bytes)
 }
 
-/// Records from this key on.
+/// Scans CDRs starting at `key`.
 pub(crate) fn scan_from(rows: &dyn RowsRead, key: u64, limit: usize) -> Vec<Row> {
     let after = key.checked_sub(1).map(u64::to_be_bytes);
     let after = after.as_ref().map(<[u8; 8]>::as_slice);
     rows.scan(Table::Cdr, &[], after, limit)
 }
 
-/// The first record from this key on, with the time at which it was written: usually the end of its call.
+/// The first CDR at or after `key`, with its commit time, which is usually the end of the call.
 fn first_from(rows: &dyn RowsRead, key: u64) -> Option<(u64, TimeMs)> {
     let page = scan_from(rows, key, 1);
     let (key, value) = page.first()?;
@@ -401,7 +402,7 @@ fn first_from(rows: &dyn RowsRead, key: u64) -> Option<(u64, TimeMs)> {
     Some((number_of(key), ended_at))
 }
 
-/// The key within `keys` before which no call ended at `time` or later.
+/// Lower bound within `keys`: all CDRs before it ended before `time`.
 pub(crate) fn ended_since(rows: &dyn RowsRead, time: TimeMs, keys: Range<u64>) -> u64 {
     let first = |run: Range<u64>| {
         let key = bisect(rows, time, run.clone());
@@ -411,13 +412,14 @@ pub(crate) fn ended_since(rows: &dyn RowsRead, time: TimeMs, keys: Range<u64>) -
     ordered_runs(rows, &keys).into_iter().find_map(first).unwrap_or(keys.end)
 }
 
-/// The key within `keys` from which on no call ended before `time`.
+/// Upper bound within `keys`: all CDRs from it onwards ended at or after `time`.
 pub(crate) fn ended_before(rows: &dyn RowsRead, time: TimeMs, keys: Range<u64>) -> u64 {
     let last = |run: Range<u64>| Some(bisect(rows, time, run.clone())).filter(|key| *key > run.start);
     ordered_runs(rows, &keys).into_iter().rev().find_map(last).unwrap_or(keys.start)
 }
 
-/// A range that contains every id minted in a period. All ids rise with the log, so CDRs date those of other rows too.
+/// A range that contains every ID minted in a period. All IDs increase with the log, so CDR times bound the IDs of
+/// other rows too.
 pub(crate) fn ids_around(rows: &dyn RowsRead, period: &Range<TimeMs>, end: u64) -> Range<u64> {
     let mut ids = 0..end;
     if ordered_runs(rows, &ids).len() > 1 {
@@ -432,7 +434,7 @@ pub(crate) fn ids_around(rows: &dyn RowsRead, period: &Range<TimeMs>, end: u64) 
     ids
 }
 
-/// Splits `keys` where the date stepped back.
+/// Splits `keys` wherever the clock stepped backwards.
 fn ordered_runs(rows: &dyn RowsRead, keys: &Range<u64>) -> Vec<Range<u64>> {
     let meta = rows.get(Table::Meta, META_KEY).and_then(|row| decode_row::<MetaRow>(&row));
     let reversals = meta.map(|meta| meta.clock.reversals).unwrap_or_default();
@@ -441,7 +443,7 @@ fn ordered_runs(rows: &dyn RowsRead, keys: &Range<u64>) -> Vec<Range<u64>> {
     starts.zip(cuts.chain([keys.end])).map(|(start, end)| start..end).collect()
 }
 
-/// The key of an ordered run from which on every call ended at `time` or later.
+/// The first key of an ordered run whose call ended at or after `time`.
 fn bisect(rows: &dyn RowsRead, time: TimeMs, keys: Range<u64>) -> u64 {
     let Range { mut start, mut end } = keys;
     while start < end {

@@ -1,4 +1,4 @@
-//! Searches over records in memory.
+//! CDR searches over in-memory rows.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -11,7 +11,7 @@ use super::*;
 
 const MINUTE: u64 = 60_000;
 
-/// Rows in memory that count how many of them are read.
+/// An in-memory row store that counts the rows read.
 #[derive(Default)]
 struct Kept {
     rows: BTreeMap<Vec<u8>, Vec<u8>>,
@@ -33,7 +33,7 @@ impl RowsRead for Kept {
     }
 }
 
-/// The record of a call from `from`. A record that gains a field is still read from this.
+/// Encodes a minimal CDR. It still decodes when the row gains a field.
 fn record(id: u64, from: &str, began: u64, ended: u64, disposition: &str) -> Vec<u8> {
     encode_row(&json!({
         "id": id, "call": id, "tenant": "t", "from": from, "to": "4008", "direction": "In",
@@ -43,7 +43,7 @@ fn record(id: u64, from: &str, began: u64, ended: u64, disposition: &str) -> Vec
     }))
 }
 
-/// One call a minute, each a minute long. Every tenth caller gave up.
+/// One call per minute, each a minute long. Every tenth is abandoned.
 fn calls(count: u64) -> Kept {
     let row = |n: u64| {
         let disposition = if n.is_multiple_of(10) { "Abandoned" } else { "Answered" };
@@ -54,8 +54,7 @@ fn calls(count: u64) -> Kept {
     Kept { rows: (1..=count).map(row).collect(), ..Kept::default() }
 }
 
-/// Everything a search finds in pages of `limit`, as the numbers of the calls, with the number of
-/// pages.
+/// Pages through a search; returns the call numbers and the page count.
 fn all(kept: &Kept, filter: impl Fn() -> CdrSearchFilter, order: Order, limit: usize) -> (Vec<u64>, usize) {
     let (mut found, mut pages, mut order) = (Vec::new(), 0, order);
     loop {
@@ -133,7 +132,7 @@ fn a_rare_record_is_found_in_bounded_portions() {
     let most = u64::try_from(limits::RECORDS_PER_PORTION).expect("small");
     let kept = calls(3 * most);
     let filter = || CdrSearchFilter { number: Some(NumberFilter::new(None, "caller5")), ..CdrSearchFilter::default() };
-    // The exchange knows the last key that the log can have made.
+    // The node knows the highest key that the log can have produced.
     let order = Order::NewestFirst(3 * most * 7 + 1);
     let mut search = CdrScan::begin(filter(), order, &kept);
     assert!(search.next_batch(&kept, 10).is_empty());
@@ -145,7 +144,7 @@ fn a_rare_record_is_found_in_bounded_portions() {
     assert!((3..=4).contains(&pages), "{pages} pages");
 }
 
-/// The record of a call over a trunk, or of an attempt to call somebody back.
+/// The CDR of a trunk call or a callback attempt.
 fn over_trunk(n: u64, more: &serde_json::Value) -> (Vec<u8>, Vec<u8>) {
     let began = n * MINUTE;
     let mut row = json!({
@@ -190,7 +189,7 @@ fn call_goes_outside_only_if_the_house_does_not_answer() {
         (row.direction(), trunk.map(ToString::to_string))
     };
     let told = |course, trunk: &str| (course, Some(trunk.to_owned()));
-    // A mobile phone rings beside those on the desks.
+    // A mobile rings in parallel with the desk phones.
     assert_eq!(course("Answered", None), told(CdrDirection::In, "telco"));
     let through = told(CdrDirection::Through, "mobile");
     assert_eq!(course("Answered", Some(1)), through);
@@ -252,7 +251,7 @@ fn hidden_numbers_are_found_only_by_what_is_shown() {
     for (own, wanted, is_found) in [
         ("+4930123459106", "****9106", true),
         ("+4930123459106", "+4930123459106", true),
-        // Nobody learns which of them it is.
+        // Numbers with the same visible digits are indistinguishable.
         ("+4930123459106", "+4930999999106", true),
         ("+4930123459106", "+4930123459107", false),
         ("1001", "1001", true),
@@ -296,7 +295,7 @@ fn a_figure_leads_to_its_calls() {
     assert_eq!(found("answered", Some("main"), 0), [1, 2, 3]);
     assert_eq!(found("answered_late", Some("main"), 0), [2, 3]);
     assert_eq!(found("answered_late", None, 15), [3, 4]);
-    // It came in before, and was answered in the interval.
+    // It was offered before the interval and answered within it.
     assert_eq!(found("answered", Some("main"), 21), [3]);
     assert!(found("offered", Some("main"), 21).is_empty());
     assert!(found("abandoned", None, 0).is_empty());
@@ -344,7 +343,7 @@ fn an_outcome_leads_to_the_calls_that_figures_count() {
     assert_eq!(found("complaint", of_team), [2]);
     assert_eq!(found("order", |filter| filter.queue = Some("main".into())), [4]);
     assert!(found("order", |filter| filter.agent = Some("a2".into())).is_empty());
-    // It counts when the call is over.
+    // An outcome counts at the end of the call.
     assert_eq!(found("order", |filter| filter.from = Some(TimeMs(28 * MINUTE))), [4]);
     assert!(found("order", |filter| filter.to = Some(TimeMs(28 * MINUTE))).is_empty());
 }

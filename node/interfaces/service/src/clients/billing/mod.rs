@@ -15,7 +15,7 @@ use strowger_state::State;
 pub struct BillingMonth {
     pub tenant: TenantId,
     pub client: ClientName,
-    /// The version of the site in force.
+    /// The current site version.
     pub version: u64,
     pub zone: TimeZone,
     pub from: TimeMs,
@@ -31,7 +31,7 @@ impl BillingMonth {
         Some(Self { tenant: tenant.clone(), client: client.clone(), version: site.version, zone, from, to })
     }
 
-    /// The month that a text such as `2026-11` means, or `now`.
+    /// Parses a month such as `2026-11`, or `now`.
     pub fn parse(state: &State, client: &ClientName, text: &str, now: TimeMs) -> Option<Self> {
         if text == "now" {
             return Self::containing(state, client, now);
@@ -47,7 +47,7 @@ impl BillingMonth {
         Self::containing(state, client, first)
     }
 
-    /// Its name, such as `2026-11`.
+    /// The month's name, such as `2026-11`.
     pub fn name(&self) -> String {
         strowger_analytics::statistics::format_time(self.from, &self.zone, "%Y-%m")
     }
@@ -59,14 +59,14 @@ impl BillingMonth {
     }
 }
 
-/// The calls of a statement, or those that one of its figures counts.
+/// The calls of a statement, or those that count towards one of its statistics.
 #[derive(Clone, Debug)]
 pub struct StatementCalls {
     pub tenant: TenantId,
     pub client: ClientName,
-    /// The calls ended then or later.
+    /// Inclusive lower bound on the end of the call.
     pub from: TimeMs,
-    /// They ended before this.
+    /// Exclusive upper bound on the end of the call.
     pub to: TimeMs,
     /// The prices and targets that were in force.
     pub terms: Vec<BillingTerms>,
@@ -74,8 +74,8 @@ pub struct StatementCalls {
 }
 
 impl StatementCalls {
-    /// The calls of a month that `figure` counts, or all of them. Reads the versions of the site that were in
-    /// force in that month.
+    /// Selects the month's calls that count towards `stat`, or all of them. Reads the site versions in force during
+    /// that month.
     pub fn read(rows: &dyn RowsRead, month: &BillingMonth, figure: Option<StatementFigure>) -> Self {
         Self {
             tenant: month.tenant.clone(),

@@ -1,4 +1,4 @@
-//! The prices and agreements of the past: sites are stored with each version.
+//! Historical prices and SLAs, read from the stored site versions.
 
 use std::collections::BTreeMap;
 
@@ -13,8 +13,7 @@ use strowger_model::time::TimeMs;
 
 use super::BillingMonth;
 
-/// A stored version of a site, as far as statements need it. The rest is passed over, which takes a small part
-/// of the time.
+/// The subset of a stored site version that statements need. Skipping the other fields makes decoding much faster.
 #[derive(Deserialize)]
 struct Version {
     version: u64,
@@ -30,8 +29,8 @@ struct Part {
     tariff: Tariff,
 }
 
-/// The terms of a client company in a month, oldest first: those that were in force when it began, and those
-/// that came. None if the site did not have the client company.
+/// A client's terms in a month, oldest first: those in force at its start, then each change. Empty if the site did not
+/// have the client.
 pub fn read(rows: &dyn RowsRead, month: &BillingMonth) -> Vec<BillingTerms> {
     history(rows, (&month.tenant, month.version), (month.from, month.to), |clients| clients.remove(&month.client))
 }
@@ -48,7 +47,7 @@ fn history(
     client_of: impl Fn(&mut BTreeMap<ClientName, ClientSpec>) -> Option<ClientSpec>,
 ) -> Vec<BillingTerms> {
     let version = |number: u64| -> Option<Version> { decode_row(&rows.get(Table::Site, &site_key(tenant, number))?) };
-    // The last version that had come when the period began, or else the first one.
+    // Binary search for the last version applied by the start of the period, or else the first one.
     let (mut first, mut end) = (1, latest.saturating_add(1));
     while end.saturating_sub(first) > 1 {
         let middle = first + (end - first) / 2;

@@ -1,4 +1,4 @@
-//! The search finds answers in every writing, and thousands of them soon.
+//! FAQ search across scripts, and at scale.
 
 use std::time::Instant;
 

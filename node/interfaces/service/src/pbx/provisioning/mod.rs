@@ -1,13 +1,13 @@
-//! Phones that set themselves up: each fetches a file with its settings over HTTP, from any node.
+//! Phone auto-provisioning: each phone fetches its configuration file over HTTP from any node.
 //!
-//! | module | what it does |
+//! | module | purpose |
 //! |---|---|
-//! | [`models`](strowger_site::phones::models), [`template`](strowger_site::phones::template), [`table`](strowger_site::phones::table) | their models and files, and tables of phones |
-//! | `answer` | decides who gets which file, and whether with a password |
-//! | `serve` | listens at the addresses of this node |
+//! | [`models`](strowger_site::phones::models), [`template`](strowger_site::phones::template), [`table`](strowger_site::phones::table) | phone models, configuration templates and phone lists |
+//! | `response` | decides which file a request gets, and whether it includes a password |
+//! | `serve` | listens on this node's addresses |
 //!
-//! Each phone logs in by a name of its own, `phone-MAC`, for all its extensions. So nobody has to
-//! know the password of an extension to add a phone to it, and the other phones there go on.
+//! Each phone authenticates with its own username, `phone-MAC`, for all its extensions. Adding a phone therefore needs
+//! no extension password and does not affect the extension's other phones.
 
 mod response;
 mod serve;

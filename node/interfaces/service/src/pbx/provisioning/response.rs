@@ -1,9 +1,8 @@
-//! Answers to phones that ask for their settings.
+//! Responds to provisioning requests.
 //!
-//! Anybody can ask, and the settings may have a password. So only devices in the networks that the
-//! site names get an answer, guessing hardware addresses is slow, and a password is given out once:
-//! that it is given out is committed first. A phone that asks again gets its settings without the
-//! password, and keeps the one that it has.
+//! Requests are unauthenticated and the configuration may contain a password. So only the site's provisioning networks
+//! are served, MAC address guessing is rate-limited, and a password is issued only once, after a commit. A phone that
+//! requests its configuration again gets it without the password and keeps the one it has.
 
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -29,10 +28,10 @@ use strowger_supervisor::task;
 use crate::NodeContext;
 use crate::limits;
 
-/// The file that all phones of one Yealink model share: it has nothing but its first line.
+/// The common file of a Yealink model, which holds only the version header.
 const SHARED: &str = "#!version:1.0.0.1\n";
 
-/// The end of a request, as the metric names it.
+/// The outcome of a request, used as a metric label.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
     /// Settings with a password.
@@ -41,9 +40,9 @@ pub enum Outcome {
     Settings,
     /// There is no such phone or file.
     Unknown,
-    /// The address is outside the networks of phones, or asks too much.
+    /// The source is outside the provisioning networks, or is rate-limited.
     Refused,
-    /// The phone is to ask again later.
+    /// The phone should retry later.
     Failed,
 }
 
@@ -57,7 +56,7 @@ impl Outcome {
     ];
 }
 
-/// How often each source has done something lately.
+/// A per-source rate limiter.
 #[derive(Debug)]
 struct Often {
     most: u32,
@@ -70,13 +69,13 @@ impl Often {
         Self { most, sources: Mutex::new(sources) }
     }
 
-    /// True if a source may do it again.
+    /// True if the source is within its limit.
     fn has_room(&self, source: IpAddr) -> bool {
         let sources = self.sources.lock();
         sources.has_capacity(&source_of(source), self.most, Instant::now())
     }
 
-    /// A source does it.
+    /// Counts one request from a source.
     fn count(&self, source: IpAddr) {
         let (source, now) = (source_of(source), Instant::now());
         let mut sources = self.sources.lock();
@@ -93,10 +92,10 @@ pub struct ProvisioningServer {
     answered: [AtomicU64; Outcome::ALL.len()],
     #[default(Often::new(limits::PHONE_REQUESTS, limits::PHONE_REQUEST_EVERY))]
     requests: Often,
-    /// Requests for phones that are not there.
+    /// Limits requests for unknown phones.
     #[default(Often::new(limits::PHONE_GUESSES, limits::PHONE_GUESS_EVERY))]
     guesses: Often,
-    /// When the log last named a refused source.
+    /// When a rejection was last logged.
     noted: Mutex<Option<Instant>>,
 }
 
@@ -105,7 +104,7 @@ impl ProvisioningServer {
         self.ports.get().copied().unwrap_or_default()
     }
 
-    /// Sets them, once.
+    /// Sets the ports. Later calls have no effect.
     pub fn set_ports(&self, ports: Ports) {
         let _ = self.ports.set(ports);
     }
@@ -133,7 +132,7 @@ impl ProvisioningServer {
     }
 }
 
-/// An answer that is no file.
+/// An error response.
 struct Denied {
     outcome: Outcome,
     status: StatusCode,
@@ -167,7 +166,7 @@ struct File {
     outcome: Outcome,
 }
 
-/// A phone that asks for its own settings.
+/// The phone that makes a request.
 struct Caller {
     spec: PhoneSpec,
     site: Arc<Site>,
@@ -176,7 +175,7 @@ struct Caller {
 }
 
 impl Caller {
-    /// The text of its file.
+    /// Renders the phone's configuration file.
     fn settings(&self, template: &str, ports: Ports, password: Option<String>) -> Result<String, Denied> {
         let (spec, model) = (&self.spec, self.model.model);
         let settings = Settings::for_phone(&self.site, spec, model, ports, password);
@@ -189,14 +188,14 @@ impl Caller {
     }
 }
 
-/// The password that a phone is to get with its settings.
+/// Which password to include in the configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum PasswordAction {
-    /// None: it has one.
+    /// None: the phone already has one.
     None,
-    /// A new one.
+    /// Issue a new password.
     New,
-    /// The one it got a moment ago.
+    /// Resend the password that was just issued.
     Again,
 }
 
@@ -292,13 +291,13 @@ async fn file(context: &NodeContext, method: &Method, path: &str, source: IpAddr
     }
     let template = template(context, &caller).await?;
     let ports = files.ports();
-    // Before a password is given out, it is certain that there is a file to give it out with.
+    // Render first, so that a password is never issued for a file that cannot be delivered.
     let mut file = File {
         text: caller.settings(&template, ports, None)?,
         form: caller.model.model.maker.escaping(),
         outcome: Outcome::Settings,
     };
-    // A HEAD request only looks whether there is a file, and uses up no password.
+    // A HEAD request only checks that the file exists, and must not consume the password.
     let password = match caller.password {
         PasswordAction::New if method == Method::GET => give_password(context, &caller.spec, source).await?,
         PasswordAction::Again => {
@@ -344,7 +343,7 @@ fn caller(context: &NodeContext, mac: Mac, source: IpAddr) -> Result<Caller, Den
     })
 }
 
-/// The template of a phone's model. One of the site's own may not have reached this node yet.
+/// The template of a phone's model. A custom template may not have been replicated to this node yet.
 async fn template(context: &NodeContext, caller: &Caller) -> Result<String, Denied> {
     if let Some(text) = caller.model.template() {
         return Ok(text.to_owned());
@@ -356,8 +355,8 @@ async fn template(context: &NodeContext, caller: &Caller) -> Result<String, Deni
     String::from_utf8(bytes).map_err(|_| BROKEN)
 }
 
-/// Commits that a phone gets a password, and returns the one it gets. It is a new one, or the one it
-/// got a moment ago. `None` if another device was faster.
+/// Commits a password issuance and returns the password: a new one, or the one that was just issued. `None` if another
+/// device fetched it first.
 async fn give_password(context: &NodeContext, phone: &PhoneSpec, source: IpAddr) -> Result<Option<String>, Denied> {
     let (tenant, mac) = (&phone.tenant, phone.mac);
     let command = Command::PhoneFetch {

@@ -1,8 +1,8 @@
-//! Listens for phones at the service addresses that this node holds, and at its own address.
+//! The provisioning listener, on this node's own address and the service addresses that it holds.
 //!
-//! Nothing is served while no site names networks of phones. Each connection has one request and a
-//! few seconds. There are only so many at once, few of one source, and fewer still of sources that
-//! get nothing anyway. Phones that find all places taken wait in the system's queue.
+//! It runs only while a site configures provisioning networks. Each connection gets one request and a short timeout.
+//! Connections are limited in total and per source, with a smaller pool for sources outside those networks. When the
+//! pool is full, phones wait in the listen backlog.
 
 use std::collections::{BTreeMap, HashMap};
 use std::convert::Infallible;
@@ -28,7 +28,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::response::{handle_request, is_allowed_source};
 use crate::{NodeContext, limits};
 
-/// Serves the files of phones until the node ends. `own` is the address of this node.
+/// Serves provisioning files until the node stops.
 pub async fn serve(context: Arc<NodeContext>, own: IpAddr) {
     let port = context.phone_files.ports().files;
     let places = Arc::new(Places::new(descriptors::fd_budget().phone_files));
@@ -48,7 +48,7 @@ pub async fn serve(context: Arc<NodeContext>, own: IpAddr) {
                     open.insert(address, AbortOnDropHandle::new(task::spawn(accepting)));
                     trouble.remove(&address);
                 }
-                // A service address that comes to this node is there a moment later.
+                // A service address that is moving to this node may not be assigned yet.
                 Err(error) if error.kind() == std::io::ErrorKind::AddrNotAvailable => {}
                 Err(error) => {
                     let why = error.to_string();
@@ -69,7 +69,7 @@ pub async fn serve(context: Arc<NodeContext>, own: IpAddr) {
     }
 }
 
-/// The addresses at which phones are to be served now.
+/// The addresses to listen on now.
 fn wanted(context: &NodeContext, own: IpAddr) -> Vec<IpAddr> {
     let node = NodeId(context.cluster.node());
     let state = context.state.read();
@@ -85,7 +85,7 @@ async fn accept(listener: TcpListener, context: Arc<NodeContext>, places: Arc<Pl
         let (stream, peer) = match listener.accept().await {
             Ok(accepted) => accepted,
             Err(error) => {
-                // Probably there are no file descriptors left: give other parts time to close some.
+                // Probably out of file descriptors, so back off until some are closed.
                 tracing::warn!(%error, "failed to accept provisioning connection");
                 sleep(limits::PHONE_FILES_LOOK).await;
                 continue;
@@ -103,7 +103,7 @@ async fn accept(listener: TcpListener, context: Arc<NodeContext>, places: Arc<Pl
     }
 }
 
-/// Answers the request of one connection.
+/// Serves the single request of a connection.
 async fn attend(context: &NodeContext, stream: TcpStream, source: IpAddr) {
     let service = service_fn(|request: Request<Incoming>| async move {
         let (head, _) = request.into_parts();
@@ -120,11 +120,11 @@ struct Places {
     phones: Arc<Semaphore>,
     strangers: Arc<Semaphore>,
     per_source: usize,
-    /// How many connections each source has.
+    /// Open connections per source.
     sources: Mutex<HashMap<IpAddr, usize>>,
 }
 
-/// A place; free when dropped.
+/// A connection slot, released on drop.
 struct Place {
     places: Arc<Places>,
     source: IpAddr,
@@ -156,7 +156,7 @@ impl Places {
         }
     }
 
-    /// A place for a connection. Phones wait for one; `None` means that the connection is closed.
+    /// Acquires a slot. Phones wait for one; `None` means that the connection must be closed.
     async fn take(self: &Arc<Self>, source: IpAddr, is_phone: bool) -> Option<Place> {
         let own = self.sources.lock().get(&source).copied().unwrap_or(0);
         if own >= self.per_source {

@@ -1,5 +1,5 @@
-//! Which cases an access token sees. An agent sees those for which the agent works, and those of the customer at hand:
-//! in the present talk, and in the wrap-up behind it.
+//! Case visibility. An agent sees the cases assigned to them, their team or their queues, and those of the current
+//! customer during the call and its wrap-up.
 
 use std::collections::BTreeSet;
 
@@ -14,27 +14,27 @@ use strowger_state::State;
 use super::{AccessScope, ClientScope, agent_rows, customers_in_inbox, task_call};
 use crate::view::desktop::unknown_caller;
 
-/// The cases that are seen. It needs no state any more, so that rows can be read with it.
+/// A snapshot of which cases are visible, so that rows can be filtered without the state lock.
 #[derive(Clone, Debug, Default)]
 pub struct CaseScope {
-    /// Decides about the earlier holders of owners and queues.
+    /// Resolves previous entities with the same owner or queue name.
     scope: AccessScope,
     is_all: bool,
-    /// Those for this client company.
+    /// Cases of this client.
     client: Option<ClientScope>,
-    /// Those of these owners.
+    /// Cases with one of these owners.
     pub(super) owners: BTreeSet<CaseOwner>,
-    /// Those whose first call came through these queues.
+    /// Cases whose first call came through one of these queues.
     queues: BTreeSet<QueueName>,
-    /// Those of this customer, who has called this client company.
+    /// Cases of the current customer, with the client that they called.
     customer: Option<(CustomerId, Option<ClientName>)>,
-    /// The same for the customers of an agent's conversations.
+    /// Likewise for the customers of an agent's conversations.
     inbox: Vec<(CustomerId, Option<ClientName>)>,
-    /// Those of a caller of whom only this number is known.
+    /// Cases of an unidentified caller, by number.
     number: Option<(E164, Option<ClientName>)>,
 }
 
-/// The customer with whom an agent talks, or has talked just now, and the client company that was called.
+/// The customer of an agent's current call or wrap-up, and the client that was called.
 pub fn current_customer(state: &State, agent: &AgentId) -> Option<(CustomerId, Option<ClientName>)> {
     let mut agents = agent_rows(state, agent);
     agents.find_map(|row: &AgentRow| match &row.activity {
@@ -60,8 +60,7 @@ pub fn current_customer(state: &State, agent: &AgentId) -> Option<(CustomerId, O
     })
 }
 
-/// The number of the unknown caller with whom an agent talks, or has talked just now, and the client company that was
-/// called.
+/// The number of the unidentified caller of an agent's current call or wrap-up, and the client that was called.
 fn number_at_hand(state: &State, agent: &AgentId) -> Option<(E164, Option<ClientName>)> {
     let mut agents = agent_rows(state, agent);
     agents.find_map(|row: &AgentRow| match &row.activity {
@@ -113,7 +112,7 @@ impl AccessScope {
 }
 
 impl CaseScope {
-    /// The lists that have every case which is seen. They may have others too.
+    /// The indexes that together contain every visible case, and possibly others.
     pub fn lists(&self) -> Vec<CaseList> {
         let all = self.is_all.then_some(CaseList::All);
         let client = self.client.as_ref();
@@ -136,7 +135,7 @@ impl CaseScope {
             AccessScope::Client(part) => part.owned_row(id, parts.0, parts.1.into_iter()),
             _ => parts.1.is_some_and(|queue| sponsor.had_queue(queue, id)),
         };
-        // A case may be older than its owner, so its last change counts.
+        // A case may predate its current owner, so the time of its last change is checked too.
         let owner = content.owner.as_ref().filter(|owner| {
             let (kind, name) = name_of(owner);
             let is_in_term = self.scope.sees_name_at(kind, name, id)
@@ -146,7 +145,7 @@ impl CaseScope {
         self.sees_parts(id, parts, owner) || self.is_at_hand(content)
     }
 
-    /// True for a case of the customer or number at hand. What one client company knows is not told to those who answer
+    /// True for a case of the current customer or number. One client's cases are hidden from agents who are answering
     /// for another.
     fn is_at_hand(&self, content: &CaseContent) -> bool {
         let is_open_to = |called: &Option<ClientName>| {
@@ -174,7 +173,7 @@ impl CaseScope {
             || queue.is_some_and(|queue| self.queues.contains(queue) && self.scope.had_queue(queue, id))
     }
 
-    /// True if an event about a case is not hidden, by the texts in it.
+    /// True if a case event is visible, judging by its fields.
     pub(super) fn sees_event<'t>(&self, id: u64, text: impl Fn(&str) -> Option<&'t str>) -> bool {
         let owner = text("owner").and_then(CaseOwner::parse).filter(|owner| {
             let (kind, name) = name_of(owner);

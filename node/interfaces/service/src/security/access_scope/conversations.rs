@@ -1,4 +1,4 @@
-//! Which conversations a token sees.
+//! Conversation visibility.
 
 use strowger_model::conversation::{ConversationPhase, ConversationRow};
 use strowger_model::ids::{AgentId, ClientName, CustomerId, InteractionId, QueueName};
@@ -10,7 +10,7 @@ use super::AccessScope;
 impl AccessScope {
     /// True if a conversation is not hidden. An agent sees those they are offered or have handled.
     pub fn sees_conversation(&self, row: &ConversationRow) -> bool {
-        // An open conversation may be older than the queue or agent that has it now.
+        // An open conversation may predate the queue or agent that it is assigned to now.
         let is_current = match self {
             Self::Agent(own, _) => {
                 row.is_held_by(own)

@@ -1,4 +1,4 @@
-//! The scope of a portal user: one extension, without the rows of its other holders.
+//! The scope of a portal user: one extension, without the rows of its other owners.
 
 use std::sync::Arc;
 
@@ -11,11 +11,11 @@ use strowger_state::State;
 
 use super::{AccessScope, history};
 
-/// An extension, for the time that it has been the user's.
+/// An extension, limited to the period in which the user has held it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExtensionScope {
     pub number: Extension,
-    /// Lower ids are a predecessor's.
+    /// Rows with lower ids belong to a previous owner.
     since: u64,
     tenures: Arc<Tenures>,
 }
@@ -62,7 +62,7 @@ impl AccessScope {
         }
     }
 
-    /// True for what another holder has left in a portal user's own mailbox.
+    /// True for voicemail in a portal user's mailbox that belongs to another owner of the extension.
     pub fn hides_voicemail(&self, row: &VoicemailRow) -> bool {
         self.extension().is_some_and(|own| row.mailbox.as_str() == own.number.as_str() && !own.held_at(row.id.0))
     }

@@ -1,7 +1,7 @@
-//! Access to the history of names that have changed hands.
+//! Access to the history of names whose ownership has changed.
 //!
-//! A client sees a name's rows from the terms in which the name was its own. Queue and agent scopes see those of the
-//! present holder and custody, and what they have witnessed themselves.
+//! A client sees a name's rows from the periods during which it owned the name. Queue and agent scopes see those of the
+//! current entity and custody, plus any custody that they had access to at the time.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -27,10 +27,10 @@ use strowger_state::State;
 use super::{AccessScope, ClientScope};
 use crate::limits;
 
-/// Leads read for an agent whose list may start with a predecessor's.
+/// Maximum leads scanned for an agent whose list may start with a predecessor's leads.
 const LEADS_READ_MAX: usize = 1_000;
 
-/// What a scope needs to judge a history row without the state.
+/// What a scope needs to evaluate a history row without the state.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct HistoryAccess {
     tenures: Arc<Tenures>,
@@ -41,7 +41,8 @@ pub struct HistoryAccess {
     pub(super) teams: Option<super::LedTeams>,
     /// The client that controls an agent's login.
     employer: Option<ClientName>,
-    /// Those who could have used an agent's login from this id on. Older rows must be in their scope too.
+    /// The scopes that could have used an agent's login, each from an id onwards. Older rows must be in their scope
+    /// too.
     sponsors: Vec<(u64, AccessScope)>,
 }
 
@@ -55,7 +56,7 @@ impl HistoryAccess {
         }
     }
 
-    /// True if a term's object belonged to the client that has this name now.
+    /// True if an ownership period's object belonged to the client that has this name now.
     fn is_of_client(&self, term: &NameTerm, client: &ClientName) -> bool {
         let present = (client.as_str(), self.tenures.custody_of(NameKind::Client, client.as_str()));
         term.ownership.of_kind(NameKind::Client).any(|owner| owner == present)
@@ -68,8 +69,8 @@ pub(super) fn issue_id(state: &State, token: &TokenRow) -> u64 {
     user.map_or(token.id.0, UserRow::grant_id)
 }
 
-/// The place among ids of the event with this key: just before those of its log entry, so that the events of a site
-/// change belong to the terms that it ends.
+/// Maps an event key into the id space, just before the ids of its log entry, so that the events of a site change
+/// belong to the ownership periods that it ends.
 pub fn event_id(key: &[u8]) -> u64 {
     event_position(key).map_or(0, |(index, _)| mint(index, 0).saturating_sub(1))
 }
@@ -159,14 +160,14 @@ impl AccessScope {
             }
     }
 
-    /// True unless the row with this id belongs to a hidden term of the name. Whether the name itself is in scope
-    /// is a separate question.
+    /// True unless the row with this id belongs to a hidden ownership period of the name. Whether the name itself is in
+    /// scope is a separate question.
     pub fn sees_name_at(&self, kind: NameKind, name: &str, id: u64) -> bool {
         let term = self.history().and_then(|history| history.tenures.term_at(kind, name, id));
         term.is_none_or(|term| self.sees_term(kind, name, term))
     }
 
-    /// The same for a row that has only a date.
+    /// Like `can_view_name_at`, for a row that has only a timestamp.
     pub fn sees_name_on(&self, kind: NameKind, name: &str, at: TimeMs) -> bool {
         self.history().is_none_or(|history| {
             self.terms(kind, name)
@@ -175,7 +176,8 @@ impl AccessScope {
         })
     }
 
-    /// True if a subject's interval statistics are in scope. A client keeps its share of its former queues.
+    /// True if a subject's interval statistics are in scope. A client keeps its per-client counters for its former
+    /// queues.
     pub fn sees_intervals(&self, state: &State, of: StatsGrouping, name: &str) -> bool {
         let had =
             |queue: &str| self.client_share(&Subject::Queue(queue.into())).is_some_and(|share| share.has_history());
@@ -198,7 +200,7 @@ impl AccessScope {
         term.is_none_or(|term| term.ownership.of_kind(NameKind::Agent).map(|(name, _)| name).eq([own.as_str()]))
     }
 
-    /// True if an agent's login may see a row that names the agent. `is_in_scope` judges it for another scope.
+    /// True if an agent's login may see a row that names the agent. `is_in_scope` evaluates the row for another scope.
     pub fn sees_own_row(&self, id: u64, client: Option<&ClientName>, is_in_scope: impl Fn(&Self) -> bool) -> bool {
         let Self::Agent(own, _) = self else {
             return false;
@@ -217,7 +219,7 @@ impl AccessScope {
         })
     }
 
-    /// An agent's due leads, without those last changed in a hidden term.
+    /// An agent's due leads, without those last changed in a hidden ownership period.
     pub fn due_leads(&self, rows: &dyn RowsRead, site: &Site, agent: &AgentId, now: TimeMs) -> Vec<Record> {
         let is_visible = |lead: &Record| self.sees_name_on(NameKind::Agent, agent.as_str(), lead.updated_at);
         let first = leads_due(rows, site, agent, (now, limits::DESK_LEADS));

@@ -1,9 +1,9 @@
-//! Access scope.
+//! Access scopes.
 //!
-//! Which things of the exchange an access token sees: all of them, those of its queues, of its client
-//! company, of its agent or of its extension. Lists, figures, records and events are all narrowed here.
+//! A scope defines what an access token sees: everything, or only its queues, client, agent or extension. Lists,
+//! statistics, CDRs and events are all filtered here.
 //!
-//! Pure functions of the state. The operations a role may use are in `operations` in `node/context`.
+//! Pure functions of the state. The operations that a role may use are in `security::permissions`.
 
 mod cases;
 mod conversations;
@@ -52,29 +52,29 @@ pub use self::withheld::{ANONYMOUS, WithheldNumbers};
 pub enum AccessScope {
     #[default]
     Everything,
-    /// These queues, with their agents, calls, records and figures. A team lead has [`LedTeams`] instead.
+    /// These queues, with their agents, calls, CDRs and statistics. A team lead has [`LedTeams`] instead.
     Queues(BTreeSet<QueueName>, Arc<HistoryAccess>),
-    /// This client company: its queues, calls, records, recordings and figures. Whatever belongs to
-    /// another one in part is hidden: a call that was passed on there, and agents who serve both.
+    /// One client: its queues, calls, CDRs, recordings and statistics. Anything shared with another client is hidden,
+    /// such as a call transferred to it or an agent who serves both.
     Client(ClientScope),
-    /// This agent: state, calls and records, and the customer of the present talk.
+    /// One agent: their state, calls and CDRs, and the customer of the current call.
     Agent(AgentId, Arc<HistoryAccess>),
     /// This extension: its calls, voicemail and forwarding.
     Extension(ExtensionScope),
 }
 
-/// The part of an exchange that belongs to a client company.
+/// The resources that belong to one client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClientScope {
     pub name: ClientName,
     pub queues: BTreeSet<QueueName>,
     pub is_admin: bool,
-    /// What it held in the past.
+    /// The client's past ownership of resources.
     pub history: Arc<HistoryAccess>,
 }
 
 impl ClientScope {
-    /// True if a call of this client company was in no queue of another one.
+    /// True if a call belongs to this client and never entered another client's queue.
     fn has<'q>(&self, client: Option<&ClientName>, mut queues: impl Iterator<Item = &'q QueueName>) -> bool {
         client == Some(&self.name) && queues.all(|queue| self.queues.contains(queue))
     }
@@ -88,13 +88,12 @@ pub enum ScopedResource<'a> {
     Call(&'a str),
     Callback(&'a str),
     Customer(&'a str),
-    /// An extension, to change what it has set.
+    /// An extension whose settings are to be changed.
     Extension(&'a str),
 }
 
 impl<'a> ScopedResource<'a> {
-    /// The thing that a field of a command, or a list of the interface, is about; `None` for
-    /// fields that say something else.
+    /// The resource that a command field or API list refers to; `None` for other fields.
     pub fn from_field(field: &str, name: &'a str) -> Option<Self> {
         match field {
             "agent" | "agents" => Some(Self::Agent(name)),
@@ -125,7 +124,7 @@ impl AccessScope {
         }
     }
 
-    /// Follows a site change, for a long-lived reader without its token at hand.
+    /// Updates the scope after a site change, for a long-lived reader that no longer has its token.
     pub fn refresh(&mut self, state: &State) {
         match self {
             Self::Client(part) => *self = Self::client_scope(state, &part.name, part.is_admin),
@@ -140,7 +139,7 @@ impl AccessScope {
         }
     }
 
-    /// The things of a client company, as the site says now; nothing if there is none of this name.
+    /// A client's scope under the current site; empty if the client does not exist.
     pub fn for_client(state: &State, name: &ClientName) -> Self {
         Self::client_scope(state, name, false)
     }
@@ -175,8 +174,8 @@ impl AccessScope {
         *self == Self::Everything
     }
 
-    /// True unless the thing is hidden. A live call or callback that does not exist is not hidden:
-    /// the answer is then that there is none.
+    /// True unless the resource is hidden. A nonexistent live call or callback is not hidden, so the caller reports it
+    /// as not found.
     pub fn sees(&self, state: &State, thing: ScopedResource<'_>) -> bool {
         if self.is_unrestricted() {
             return true;
@@ -214,8 +213,8 @@ impl AccessScope {
         }
     }
 
-    /// True for the extension of the agent, or of agents who serve the queues, as the site says:
-    /// anybody could sign in at another one.
+    /// True for the configured extension of the agent, or of an agent who serves the queues. The sign-in extension does
+    /// not count, since an agent can sign in anywhere.
     fn has_extension(&self, state: &State, number: &str) -> bool {
         let sites = state.sites.values();
         let mut agents = sites.flat_map(|row| &row.site.agents);
@@ -261,7 +260,7 @@ impl AccessScope {
         }
     }
 
-    /// True if a fault concerns what is seen.
+    /// True if a finding concerns a resource in scope.
     pub fn sees_finding(&self, state: &State, finding: &Finding) -> bool {
         let about = finding.about.as_str();
         match finding.code.as_str() {
@@ -321,8 +320,8 @@ impl AccessScope {
         }
     }
 
-    /// True if a recording is not hidden. Those who see some queues see one only if it has no talk of
-    /// another queue in it. Messages are not seen here, but in their mailboxes.
+    /// True if a recording is visible. A queue scope sees it only if every queue that handled the call is in scope.
+    /// Voicemail is accessed through mailboxes instead.
     pub fn sees_recording(&self, row: &RecordingRow) -> bool {
         if let Some(training) = &row.training {
             return self.sees_training(row.call, training);
@@ -361,7 +360,7 @@ impl AccessScope {
         }
     }
 
-    /// True if a campaign is not hidden: its figures, its tasks and their calls.
+    /// True if a campaign is visible, including its statistics, tasks and calls.
     pub fn sees_campaign(&self, site: &Site, name: &CampaignName) -> bool {
         let Some(spec) = site.campaign(name) else {
             return self.is_unrestricted();
@@ -407,8 +406,7 @@ impl AccessScope {
         }
     }
 
-    /// True if an agent with these properties serves one of the queues, and for a client company none of
-    /// another one.
+    /// True if the agent serves a queue in scope. For a client, the agent must serve no other client's queue.
     fn has_staff(&self, spec: &AgentSpec) -> bool {
         let mut queues = spec.queues.iter();
         match self {
@@ -438,7 +436,7 @@ impl AccessScope {
             }
             return attribution.handling_queues().any(|queue| self.has_queue(queue));
         };
-        // Calls at another extension are not the agent's: anybody could sign in there to see them.
+        // Only calls at the agent's home extension count; otherwise an agent could sign in anywhere to see its calls.
         let home = spec_of(state, own.as_str()).and_then(|spec| spec.extension.as_ref());
         let mut at_work = agent_rows(state, own).filter(|row| row.signed_in);
         let station = at_work.next().and_then(|row| row.extension.as_ref());
@@ -456,8 +454,7 @@ impl AccessScope {
             })
     }
 
-    /// True unless somebody else asks a third party in this call: an agent decides only about callers
-    /// whom the agent has put on hold.
+    /// True unless another party started the consultation: an agent controls only callers whom they put on hold.
     pub fn controls_consult(&self, state: &State, call: &CallRow) -> bool {
         let asks = call.consulting_leg().and_then(|leg| call.leg(leg));
         if let Self::Extension(own) = self {
@@ -472,7 +469,7 @@ impl AccessScope {
         is_there || asks.role == LegRole::Agent(own.clone())
     }
 
-    /// True for the customer an agent talks with, and for customers in live calls of the queues.
+    /// True for the customer on an agent's call, and for customers on live calls of the queues in scope.
     fn has_customer(&self, state: &State, id: &str) -> bool {
         let is_with = |call: &CallRow| call.customer.as_ref().is_some_and(|own| own.as_str() == id);
         match self {
@@ -495,7 +492,7 @@ impl AccessScope {
     }
 }
 
-/// The call that an agent makes for a campaign or a case. The agent serves no queue meanwhile.
+/// An agent's outbound call for a campaign or a case, during which the agent serves no queue.
 fn task_call<'s>(state: &'s State, agent: &AgentRow) -> Option<&'s CallRow> {
     let call = state.current_call_of(agent)?;
     let task = call.task.as_ref();
@@ -516,20 +513,20 @@ pub(crate) fn agent_rows<'s>(state: &'s State, id: &AgentId) -> impl Iterator<It
     tenants.filter_map(move |tenant| state.agents.get(&(tenant.clone(), id.clone())))
 }
 
-/// The last events of calls and callbacks.
+/// The terminal events of calls and callbacks.
 const LAST_EVENTS: [&str; 4] = ["call.ended", "callback.reached", "callback.given_up", "callback.withdrawn"];
 
-/// The events of one stream that its reader sees.
+/// Filters one event stream to its subscriber's scope.
 #[derive(Debug)]
 pub struct EventScopeFilter {
     scope: AccessScope,
-    /// The name of the reader's token: the outcomes of its own commands are seen.
+    /// The name of the subscriber's token, which sees the outcomes of its own commands.
     author: String,
-    /// The id from which that name has been the reader's.
+    /// The first ID at which that name belonged to the subscriber.
     author_since: u64,
     /// True if events about customers are hidden.
     no_customers: bool,
-    /// Calls and callbacks of which an event was seen, so that their ends are seen too.
+    /// Calls and callbacks with a delivered event, so that their terminal events are delivered too.
     calls: BTreeSet<String>,
 }
 
@@ -538,7 +535,7 @@ impl EventScopeFilter {
         Self { scope, author, author_since: 0, no_customers, calls: BTreeSet::new() }
     }
 
-    /// Hides the commands of earlier users and tokens with the reader's name.
+    /// Hides the commands of earlier users and tokens that had the subscriber's name.
     pub fn exclude_namesakes(&mut self, state: &State, author: Author) {
         if let Author::Token(id) = author
             && let Some(token) = state.tokens.get(&id)
@@ -547,7 +544,7 @@ impl EventScopeFilter {
         }
     }
 
-    /// True if nothing is hidden, so that the state need not be asked.
+    /// True if nothing is hidden, so the state need not be read.
     pub fn is_unrestricted(&self) -> bool {
         self.scope.is_unrestricted() && !self.no_customers
     }
@@ -568,13 +565,13 @@ impl EventScopeFilter {
         event
     }
 
-    /// From now on the reader sees these things: another site may have come in force.
+    /// Replaces the scope, for example after a site change.
     pub fn set_scope(&mut self, scope: AccessScope) {
         self.scope = scope;
     }
 
-    /// The call of an event for which [`EventScopeFilter::sees_with_cdr`] has to be asked if the call is over: its record
-    /// knows all clients to whom it belonged.
+    /// The call whose CDR must be checked with [`EventScopeFilter::can_view_with_cdr`] once it has ended, since only
+    /// the CDR lists all the clients it belonged to.
     pub fn call_needing_cdr(&self, event: &EventRow) -> Option<CallId> {
         let is_asked = self.scope.is_client_scope() && event.kind.starts_with("call.");
         is_asked.then(|| event.entity.parse().ok()).flatten()
@@ -588,7 +585,7 @@ impl EventScopeFilter {
         &self.scope
     }
 
-    /// An event as its reader is told it: messages between agents and supervisors may name customers.
+    /// Redacts an event for the subscriber: messages between agents and supervisors may name customers.
     pub fn redact(&self, mut event: EventRow) -> EventRow {
         let is_hidden = self.no_customers && !matches!(self.scope, AccessScope::Agent(..));
         if is_hidden && event.kind.starts_with("agent.") {
@@ -608,14 +605,14 @@ impl EventScopeFilter {
         let family = event.kind.split('.').next().unwrap_or_default();
         let is_theirs = match family {
             "customer" | "record" | "task" | "optout" => true,
-            // A client company knows for whom it works.
+            // A client may see the cases handled on its behalf.
             "case" => !self.scope.is_client_scope(),
             _ => event.kind == "call.customer",
         };
         self.no_customers && is_theirs
     }
 
-    /// True unless the event with this id concerns another holder of a name.
+    /// True unless the event with this id concerns another owner of a name.
     fn is_in_tenure(&self, id: u64, event: &EventRow) -> bool {
         let scope = &self.scope;
         let text = |name: &str| event.text(name);
@@ -696,17 +693,17 @@ impl EventScopeFilter {
         }
     }
 
-    /// An event of a call or callback. `named` says whether the agent or queue in it is seen.
+    /// Filters a call or callback event. `subject_visible` is whether the agent or queue that it names is in scope.
     fn sees_call(&mut self, state: &State, event: &EventRow, named: Option<bool>) -> bool {
         let id: Option<CallId> = event.entity.parse().ok();
         let call = id.and_then(|id| state.calls.get(&id));
         let callback = id.and_then(|id| state.callbacks.get(&id));
         let is_live = call.is_some_and(|call| self.scope.has_call(state, call))
             || callback.is_some_and(|row| self.scope.has_queue(&row.queue));
-        // A callback has the id of the call in which it was asked for.
+        // A callback shares the id of the call that requested it.
         let family = event.kind.split('.').next().unwrap_or_default();
         let key = format!("{family} {}", event.entity);
-        // A call that was passed on to another client or team is not seen any more.
+        // A call transferred to another client or team is no longer visible.
         let is_confined = self.scope.is_client_scope() || self.scope.teams().is_some() && named.is_none();
         let is_gone = is_confined && call.is_some() && !is_live;
         let is_seen = !is_gone && named.unwrap_or(is_live || self.calls.contains(&key));
@@ -823,7 +820,7 @@ mod tests {
         for (client, kind, is_seen) in
             [("acme", "call.queued", true), ("acme", "call.customer", false), ("zeta", "call.queued", false)]
         {
-            // It was in the queue of acme each time.
+            // The call was in acme's queue in every case.
             let row = serde_json::json!({
                 "id": 1, "call": 1, "tenant": "t", "from": "1", "to": "4008", "direction": "In",
                 "started_at": 0, "ended_at": 1, "talk_ms": 0, "queue": "main", "node": 1,

@@ -6,7 +6,8 @@ use strowger_state::State;
 use super::AccessScope;
 
 impl AccessScope {
-    /// The queues that an agent serves now, including loans, without the history of their former holders and clients.
+    /// The queues that an agent serves now, including loans, without the history of their former clients or of previous
+    /// queues with the same names.
     pub fn served_queues(&self, state: &State) -> Option<Self> {
         let Self::Agent(own, _) = self else {
             return None;

@@ -1,4 +1,4 @@
-//! Which quality reviews and scores a token sees.
+//! Visibility of quality reviews and scores.
 
 use strowger_analytics::statistics::visibility::scored_contact;
 use strowger_model::ids::{ClientName, QueueName};
@@ -39,7 +39,7 @@ impl AccessScope {
 
     /// True if a score counts in this scope's statistics.
     pub fn sees_score(&self, rows: &dyn RowsRead, score: &ScoreRow) -> bool {
-        // The first check saves reading the reviews of other scopes.
+        // This cheap check avoids reading the reviews of other scopes.
         let may_see = match self {
             Self::Everything => return true,
             Self::Queues(..) if self.leads(score.agent.as_str()) => true,

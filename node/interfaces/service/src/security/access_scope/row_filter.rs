@@ -1,4 +1,5 @@
-//! A scope as a filter on the reporting database. The rules are not restated: they are evaluated once for each term.
+//! A scope as a filter on the reporting database. The rules are not restated: they are evaluated once for each
+//! ownership period.
 
 use std::iter::{empty, once};
 use std::sync::Arc;

@@ -1,6 +1,6 @@
-//! The scope of a team lead: the present members of some teams, and their work.
+//! The scope of a team lead: the current members of some teams, and their work.
 //!
-//! It is a queue scope without queues, so a rule that does not know teams hides its rows.
+//! It is a queue scope without queues, so a rule that is unaware of teams hides its rows.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -60,7 +60,7 @@ impl AccessScope {
         self.teams().is_some_and(|teams| teams.agents.contains(&AgentId::from(agent)))
     }
 
-    /// True if the row with this id names a member, rather than an earlier holder of that agent id.
+    /// True if the row with this id names a member, rather than a previous agent with the same id.
     pub(super) fn leads_at(&self, agent: &AgentId, id: u64) -> bool {
         self.leads(agent.as_str()) && self.sees_name_at(NameKind::Agent, agent.as_str(), id)
     }

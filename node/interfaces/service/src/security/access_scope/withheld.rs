@@ -57,7 +57,7 @@ impl WithheldNumbers {
         self.0.is_empty()
     }
 
-    /// An API object without the numbers, in whichever field they stand.
+    /// Removes the withheld numbers from every field of an API object.
     pub fn redact<T: Serialize + DeserializeOwned>(&self, object: T) -> T {
         if self.is_empty() {
             return object;

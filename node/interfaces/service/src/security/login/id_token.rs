@@ -19,7 +19,7 @@ pub(super) struct ExpectedClaims<'a> {
 /// What a valid token asserts.
 pub(super) struct Identity {
     pub subject: String,
-    /// From the authentication to the issue of the token, both by the provider's clock; `None` without `auth_time`.
+    /// Time from authentication to token issue, by the provider's clock; `None` without `auth_time`.
     pub auth_age_s: Option<f64>,
 }
 

@@ -16,7 +16,7 @@ static RING: CryptoProvider = CryptoProvider {
 /// The claims of a token that a key of `jwks` signed with RS256, PS256 or ES256. The caller checks them, since the
 /// library would use the system clock instead of cluster time.
 pub(super) fn verified_claims(token: &str, jwks: &Value) -> Option<Value> {
-    // It fails only if it is installed already.
+    // Fails only if a provider is already installed.
     let _ = RING.install_default();
     let mut validation = Validation::new(jsonwebtoken::decode_header(token).ok()?.alg);
     validation.required_spec_claims.clear();

@@ -31,7 +31,7 @@ use crate::{NodeContext, limits};
 const HASHES_MAX: usize = 2;
 /// Tokens that one MD5 login tries besides the named one. Each costs a read and a decryption.
 const AMI_CANDIDATES_MAX: usize = 32;
-/// The longest wait for a turn; then the response is 503.
+/// Maximum wait for a permit; after that the response is 503.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The login state of this node.
@@ -114,7 +114,7 @@ async fn authenticate(
     context.logins.throttle.lock().check(attempt, Instant::now())?;
     let permit = turn(&context.logins.hashing).await?;
     let context = Arc::clone(context);
-    // Counted in here, so that a client cannot evade the limit by disconnecting.
+    // Failures are counted inside the blocking task, so that a client cannot evade the limit by disconnecting.
     blocking(permit, move || {
         let throttle = &context.logins.throttle;
         throttle.lock().check(attempt, Instant::now())?;

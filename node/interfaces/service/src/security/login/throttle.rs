@@ -10,9 +10,9 @@ use strowger_platform::secrets::secret_hash;
 
 /// Burst and refill interval for one account from one address.
 const PAIR: (u32, Duration) = (10, Duration::from_secs(120));
-/// The same for an account. It is looser than [`PAIR`], so that one address cannot lock a user out.
+/// The limit per account. It is looser than [`PAIR`], so that one address cannot lock a user out.
 const ACCOUNT: (u32, Duration) = (30, Duration::from_secs(60));
-/// The same for an address, which a whole office may share.
+/// The limit per address, which a whole office may share.
 const SOURCE: (u32, Duration) = (100, Duration::from_secs(3));
 /// Buckets of each kind: more than the hash rate can fill within a refill interval.
 const BUCKETS_MAX: usize = 100_000;

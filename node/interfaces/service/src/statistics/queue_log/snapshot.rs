@@ -1,4 +1,4 @@
-//! The end of a `queue_log` export. No line may appear before it later, or the next export would miss that line.
+//! The end of a `queue_log` export. No earlier line may appear afterwards, or the next export would miss it.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -12,10 +12,10 @@ use strowger_model::time::TimeMs;
 use crate::error::ApiError;
 use crate::{NodeContext, limits};
 
-/// The wait for a tick to arrive here, and for the leader's clock to catch up with this node's.
+/// How long to wait for a tick to be applied here, and for the leader's clock to catch up with this node's.
 const TICK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The calls in progress at a time up to which this node has stored everything.
+/// The calls in progress at a time up to which this node's store is complete.
 pub struct Snapshot {
     /// That time, within the period.
     pub until: TimeMs,
@@ -50,7 +50,7 @@ impl Snapshot {
     }
 }
 
-/// Only a commit tells an idle cluster from a lagging node. False without quorum.
+/// Only a commit distinguishes an idle cluster from a lagging node. False without quorum.
 async fn catch_up(context: &NodeContext, end: TimeMs) -> bool {
     let is_reached = || context.state.read().meta.now >= end;
     while !is_reached() {

@@ -1,5 +1,5 @@
-//! The work of agents now, as people read it: with whom they talk, whether a phone only rings, and whom they have called
-//! in vain. Names of customers are not in the state; the interface adds them.
+//! Agents' current activity for display: the remote party, whether the phone is only ringing, and the last unanswered
+//! outbound call. Customer names are not in the state; the API layer adds them.
 
 use strowger_api as api;
 use strowger_model::acd::agent::{AgentActivity, AgentRow, AgentState};
@@ -12,8 +12,8 @@ use strowger_state::call::ends::CallEndpoint;
 use crate::limits;
 use crate::view::desktop::is_outbound;
 
-/// The state of an agent to show. While a phone rings for a call that came from no queue, its agent counts as busy in the
-/// figures, but does not talk yet.
+/// An agent's state for display. While a non-queue call rings, the statistics count the agent as talking, but it is
+/// shown as offered.
 pub fn display_state(state: &State, agent: &AgentRow) -> AgentState {
     let shown = state.agent_state(agent);
     let is_own = shown == AgentState::Talking && agent.activity == AgentActivity::Idle;
@@ -23,8 +23,8 @@ pub fn display_state(state: &State, agent: &AgentRow) -> AgentState {
     if rings { AgentState::Offered } else { shown }
 }
 
-/// True for an agent who talks with a caller of a queue. That caller counts as answered, and the length of the talk is
-/// counted when it is over.
+/// True for an agent who is talking to a queue caller. That call already counts as answered, but its talk time is
+/// counted only when it ends.
 pub fn is_on_queue_call(state: &State, agent: &AgentRow) -> bool {
     let AgentActivity::Talking(call) = &agent.activity else {
         return false;
@@ -33,13 +33,13 @@ pub fn is_on_queue_call(state: &State, agent: &AgentRow) -> bool {
     call.is_some_and(|call| call.answered_at.is_some() && !call.has_queue_position())
 }
 
-/// The name that the site gives to an extension, in the tenant of a call.
+/// The configured name of an extension in the call's tenant.
 pub fn extension_name(state: &State, call: &CallRow, number: &str) -> Option<String> {
     let site = state.site(&call.tenant)?;
     site.extensions.get(&Extension::from(number))?.name.clone()
 }
 
-/// The name of a caller's extension, or else the name that came with the call.
+/// The name of the caller's extension, or else the caller ID name.
 pub fn caller_name(state: &State, call: &CallRow) -> Option<String> {
     let own = call.from.extension.as_ref();
     let own = own.and_then(|own| extension_name(state, call, own.as_str()));
@@ -47,7 +47,7 @@ pub fn caller_name(state: &State, call: &CallRow) -> Option<String> {
     own.or_else(|| told.cloned())
 }
 
-/// True for a live call in which a phone of the house calls somebody outside.
+/// True for a live call from an internal extension to an external number.
 pub fn is_outbound_call(call: &CallRow) -> bool {
     let mut roles = call.legs.iter().map(|leg| &leg.role);
     let is_dialled = call.is_originating() || roles.any(|role| matches!(role, LegRole::Trunk(..)));
@@ -66,7 +66,7 @@ pub fn handling_agent<'c>(state: &State, call: &'c CallRow) -> Option<&'c AgentI
     call.attribution().agents().filter(is_connected).last()
 }
 
-/// The leg at the other end of `own` if somebody was passed on: then the caller or the dialled party may have left.
+/// The peer of `leg` after a transfer, when the original caller or callee may have left.
 pub fn peer_after_transfer<'c>(call: &'c CallRow, own: &LegRow) -> Option<&'c LegRow> {
     call.last_effective_transfer()?;
     let first = call.caller().filter(|first| first.id != own.id);
@@ -109,7 +109,7 @@ pub fn party_at(call: &CallRow, end: CallEndpoint) -> api::AgentParty {
     }
 }
 
-/// The party that an agent has called in vain just now.
+/// The agent's outbound call that has just gone unanswered.
 pub fn unanswered(agent: &AgentRow, now: TimeMs) -> Option<api::DeskUnanswered> {
     let vain = agent.workplace.unanswered.as_ref()?;
     let is_news = now.since(vain.at) <= limits::UNANSWERED_SHOWN_MS;
@@ -120,8 +120,8 @@ pub fn unanswered(agent: &AgentRow, now: TimeMs) -> Option<api::DeskUnanswered> 
     })
 }
 
-/// Why nobody has answered, by the cause of Q.850. Only the SIP status tells a call that the called party has declined
-/// from one that a rule forbids.
+/// Maps a Q.850 cause to a no-answer reason. Only the SIP status distinguishes a call that the callee declined from one
+/// that a rule forbids.
 fn reason(cause: Cause) -> &'static str {
     match cause.q850 {
         _ if cause.status == 603 => "declined",

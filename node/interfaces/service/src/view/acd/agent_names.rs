@@ -1,4 +1,4 @@
-//! Agents as people call them, where a sentence names some of many.
+//! Unambiguous agent labels for use in messages.
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ use super::agent_name;
 
 pub struct AgentLabels<'s> {
     state: &'s State,
-    /// How many agents have each name. They are counted when the first one is named: most of the time nobody is.
+    /// The number of agents with each name. Computed lazily, since most renders name no agent.
     counts: OnceCell<BTreeMap<String, u32>>,
 }
 
@@ -32,7 +32,7 @@ impl<'s> AgentLabels<'s> {
         counts
     }
 
-    /// An agent by name; also by id if others have the same name, and by id alone without a name.
+    /// The agent's name, with the id appended if the name is ambiguous; the id alone if there is no name.
     pub fn name(&self, agent: &AgentRow) -> String {
         let id = &agent.id;
         let Some(name) = self.known(agent) else {

@@ -1,8 +1,7 @@
-//! The supervisors' board: queues in danger, the next callers and why they wait, agents and calls that need
-//! a look, and callers who gave up.
+//! The supervisor dashboard: queues at risk, the next callers and their wait reasons, agents and calls that need
+//! attention, and abandoned callers.
 //!
-//! Pure functions, like the rest of [`crate::view`]. Names of customers are not in the state; the interface
-//! adds them.
+//! Pure functions, like the rest of [`crate::view`]. Customer names are not in the state; the API layer adds them.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
@@ -29,10 +28,10 @@ use crate::limits;
 use crate::security::access_scope::{AccessScope, ScopedResource};
 use crate::view::count;
 
-/// The reader of a board, and what the state does not know.
+/// The viewer of a dashboard, with the inputs that are not in the state.
 pub struct BoardViewer<'a> {
     pub scope: &'a AccessScope,
-    /// The counts of the past.
+    /// Rolling-window statistics.
     pub recent: &'a RollingStats,
     /// Time of the response.
     pub now: TimeMs,
@@ -45,21 +44,21 @@ struct Staff {
     signed_in: u64,
 }
 
-/// The result of one look at all agents.
+/// The result of one pass over all agents.
 #[derive(Default)]
 struct Agents {
-    /// Those whom the reader sees.
+    /// Counts by state of the agents visible to the viewer.
     seen: BTreeMap<String, u64>,
-    /// Those who serve the reader's queues. A client company does not see the ones who serve others too.
+    /// Counts by state of the agents who serve the viewer's queues, including shared agents that a client cannot see.
     serving: BTreeMap<String, u64>,
     staff: BTreeMap<TenantQueue, Staff>,
-    /// The talks with callers of queues that go on.
+    /// Start times of the connected queue calls.
     talks: ActiveTalkStarts,
-    /// Those who need attention, worst first.
+    /// Agents who need attention, worst first.
     notices: Vec<api::BoardAgent>,
 }
 
-/// The board without the callers of a queue, which [`show_queue`] adds.
+/// The dashboard without the callers of a queue, which [`show_queue`] adds.
 pub fn board(state: &State, by: &BoardViewer<'_>, census: &Census, alarms: Vec<api::Alarm>) -> api::Board {
     let seen = rolling::queues(state);
     let seen = seen.filter(|(_, name)| by.scope.monitors_queue(name.as_str()));
@@ -105,7 +104,7 @@ pub fn show_queue(state: &State, by: &BoardViewer<'_>, board: &mut api::Board, s
     board.callers = callers.filter_map(|call| caller(state, by, call)).collect();
     board.trend = key.map(|key| by.recent.trend(&key, by.now, by.scope)).unwrap_or_default();
     board.queue = shown;
-    // Ages on the screen count from there.
+    // Clients compute elapsed times relative to this.
     board.at = by.now.into();
 }
 
@@ -153,7 +152,7 @@ fn count_by_state(agents: &[&CountedAgent]) -> BTreeMap<String, u64> {
     BTreeMap::from(counts)
 }
 
-/// The queue with whose caller an agent talks, and since when.
+/// The queue of an agent's connected call, and when the call was answered.
 pub(super) fn talk(state: &State, agent: &AgentRow) -> Option<(TenantQueue, TimeMs)> {
     let AgentActivity::Talking(call) = &agent.activity else {
         return None;
@@ -236,7 +235,7 @@ fn notice(state: &State, now: TimeMs, agent: &AgentRow) -> Option<api::BoardAgen
     })
 }
 
-/// How long calls of the queue last that the agent serves, with hold and wrap-up.
+/// The AHT of the queue that the agent is serving, including hold and wrap-up.
 fn usual_talk_ms(state: &State, agent: &AgentRow) -> Option<u64> {
     let queue = Subject::Queue(agent.serving.clone()?);
     let row = state.figures.get(&(agent.tenant.clone(), queue))?;
@@ -274,7 +273,8 @@ fn queue(state: &State, by: &BoardViewer<'_>, key: &TenantQueue, agents: &Agents
     queue
 }
 
-/// Callers of a queue who have an agent already: the phone rings, or the agent still hears who calls.
+/// The number of a queue's callers who already have an agent: the phone is ringing, or the whisper announcement is
+/// playing.
 fn ringing(state: &State, key: &TenantQueue) -> u64 {
     let has_nobody = |call: &&CallRow| {
         let visit = call.visit.as_ref();
@@ -289,14 +289,14 @@ fn is_below_goal(queue: &api::BoardQueue) -> bool {
     level.zip(queue.sl_goal_permille).is_some_and(|(level, goal)| level < goal)
 }
 
-/// Less comes first on the board.
+/// A queue's sort key on the dashboard; lower is more urgent.
 type Danger = (Reverse<bool>, Reverse<u64>, Reverse<u64>, Reverse<bool>, Reverse<bool>, String);
 
-/// The place of a queue: a breach or no available agent, then the longest wait against the target, then the number
-/// of those who wait, then a missed goal, then recent traffic. `waits_ms` is the longest wait.
+/// Ranks a queue by: a breach or no available agent, the longest wait (`wait_ms`) relative to the target, the number
+/// waiting, a missed goal, and recent traffic.
 fn danger(queue: &api::BoardQueue, waits_ms: u64) -> Danger {
     let target_ms = queue.sl_target_ms.unwrap_or(0).max(1_000);
-    // Quarters of the target, so that queues that are much the same do not change places all the time.
+    // Quantised to quarters of the target, so that similar queues do not keep swapping positions.
     let lateness = waits_ms.saturating_mul(4) / target_ms;
     (
         Reverse(!queue.breaches.is_empty() || (queue.waiting > queue.ringing && queue.free == 0)),
@@ -325,7 +325,7 @@ fn missing_agents(queue: &api::BoardQueue) -> Option<u64> {
     (missing > 0).then_some(missing)
 }
 
-/// All queues together. Targets and goals are given where all agree.
+/// Totals over all queues. Targets and goals are set only if all queues share them.
 fn total(
     state: &State,
     by: &BoardViewer<'_>,
@@ -347,8 +347,7 @@ fn total(
     let (paused, no_phone) = (number(AgentState::Paused), number(AgentState::NoPhone));
     let ready = number(AgentState::Ready);
     let busy: u64 = busy.map(number).iter().sum();
-    // Agents who are free for other queues only do not help those who wait. Nor does it help them that callers of other
-    // queues are being served.
+    // Report no free agents while any queue is starved: agents who are free for other queues cannot take its callers.
     let is_starved = queues.iter().any(|one| one.waiting > one.ringing && one.free == 0);
     let formula = queues.first().map_or("", |one| one.sl_formula.as_str());
     let is_one = queues.iter().all(|one| one.sl_formula == formula);
@@ -374,7 +373,6 @@ fn total(
     }
 }
 
-/// The name that came with a call.
 fn told(call: &CallRow) -> Option<String> {
     Some(call.from.display.clone()).filter(|name| !name.is_empty())
 }
@@ -468,8 +466,7 @@ fn is_seen(by: &BoardViewer<'_>, row: &AbandonedCallerRow) -> bool {
     is_young && by.scope.sees_abandoned(row)
 }
 
-/// Callers who gave up and were not reached since, the last one first. Somebody who is being talked with now
-/// is left out.
+/// Abandoned callers who have not been reached since, most recent first. Those who are on a connected call are omitted.
 pub fn abandoned_callers(state: &State, by: &BoardViewer<'_>) -> Vec<api::AbandonedCaller> {
     let mut numbers: HashMap<&str, &CallRow> = HashMap::new();
     let mut customers: HashMap<&CustomerId, &CallRow> = HashMap::new();

@@ -1,4 +1,4 @@
-//! One pass over all agents and calls, from which the board of any scope is derived at the cost of that scope.
+//! One pass over all agents and calls, so that each scope's dashboard costs only in proportion to that scope.
 
 use std::collections::{BTreeMap, HashMap};
 

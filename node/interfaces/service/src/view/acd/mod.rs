@@ -27,7 +27,7 @@ use super::count;
 use super::pbx::registrations_count;
 use crate::security::access_scope::{AccessScope, ScopedResource};
 
-/// The overview of what a token sees. `alarms` are worked out elsewhere.
+/// The overview within a scope. The caller supplies `alarms`.
 pub fn overview(state: &State, now: TimeMs, alarms: Vec<api::Alarm>, scope: &AccessScope) -> api::Overview {
     let mut queues = queues(state, now);
     queues.retain(|queue| scope.monitors_queue(&queue.name));
@@ -55,7 +55,7 @@ pub fn overview(state: &State, now: TimeMs, alarms: Vec<api::Alarm>, scope: &Acc
     }
 }
 
-/// All pause reasons, each once. They are not told to a client company.
+/// The distinct pause reasons. Hidden from clients.
 fn pause_reasons(state: &State, scope: &AccessScope) -> Vec<String> {
     let sites = state.sites.values().filter(|_| !scope.is_client_scope());
     let pauses = sites.flat_map(|row| &row.site.pauses);
@@ -95,7 +95,7 @@ fn serves_chat(state: &State, row: &AgentRow) -> bool {
 }
 
 pub fn agent(state: &State, row: &AgentRow) -> api::Agent {
-    // Times are counted up to the time of the log, so that every node shows the same.
+    // Times are counted up to the log time, so that every node shows the same values.
     let now = state.meta.now;
     let shown = agent_activity::display_state(state, row);
     let spec = state.site(&row.tenant).and_then(|site| site.agents.get(&row.id));
@@ -147,7 +147,7 @@ pub fn agent_name(site: &Site, agent: &AgentId) -> Option<String> {
     site.agent_name(agent)
 }
 
-/// Queues with their live figures.
+/// Queues with their live statistics.
 pub fn queues(state: &State, now: TimeMs) -> Vec<api::Queue> {
     let mut signed_in = BTreeMap::<_, usize>::new();
     for agent in state.agents.values().filter(|agent| agent.signed_in) {

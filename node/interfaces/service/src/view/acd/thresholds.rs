@@ -1,4 +1,4 @@
-//! Live queue thresholds. The board and the alarm share one evaluation.
+//! Live queue thresholds. The dashboard and the alarm share one evaluation.
 
 use strowger_analytics::statistics::rolling::{ActiveTalkStarts, RollingStats, Span, TenantQueue};
 use strowger_api as api;

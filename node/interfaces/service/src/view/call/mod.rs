@@ -27,7 +27,7 @@ use super::acd::agent_activity;
 use super::trunk::failure;
 use super::{count, desktop};
 
-/// Live calls, oldest first. `sounds` is how their legs sound, as far as that is known.
+/// Live calls, oldest first. `quality` is the audio quality of their legs, where known.
 pub fn calls(state: &State, now: TimeMs, sounds: &HashMap<LegId, LiveQuality>) -> Vec<api::Call> {
     some_calls(state, state.calls.values(), now, sounds)
 }
@@ -38,7 +38,7 @@ pub fn some_calls<'s>(
     now: TimeMs,
     sounds: &HashMap<LegId, LiveQuality>,
 ) -> Vec<api::Call> {
-    // The answer for a site takes a look at all of its extensions, so it is found once.
+    // Cached per tenant, because the check scans all of a site's extensions.
     let mut encrypts = BTreeMap::new();
     let calls = rows.into_iter().map(|row| {
         let known = encrypts.entry(&row.tenant);
@@ -60,14 +60,14 @@ fn uses_encryption(state: &State, row: &CallRow) -> bool {
     site.is_some_and(|site| site.uses_encryption())
 }
 
-/// Whether the sound of all parties of a call is encrypted; `None` while no leg is up.
+/// Whether the media of all answered legs is encrypted; `None` while no leg is answered.
 pub(super) fn is_encrypted(row: &CallRow) -> Option<bool> {
     let up = row.legs.iter().filter(|leg| leg.seen == ObservedLegState::Answered);
     let each = up.map(|leg| leg.media == MediaKind::Srtp);
     each.reduce(|all, one| all && one)
 }
 
-/// A live call, without a word on encryption.
+/// Renders a live call, leaving `encrypted` unset.
 fn plain_call(state: &State, row: &CallRow, now: TimeMs, sounds: &HashMap<LegId, LiveQuality>) -> api::Call {
     let visit = row.visit.as_ref();
     let offered = visit.and_then(|visit| visit.offers.first()).map(|offer| &offer.agent);
@@ -119,7 +119,7 @@ fn plain_call(state: &State, row: &CallRow, now: TimeMs, sounds: &HashMap<LegId,
 }
 
 fn leg(caller: &str, row: &LegRow) -> api::Leg {
-    // Somebody who took up a call has called us as well.
+    // A pickup leg is inbound too.
     let is_incoming = row.role == LegRole::Caller || row.target.is_none();
     let direction = if is_incoming { "in" } else { "out" };
     api::Leg {
@@ -228,7 +228,7 @@ fn wrapped_ms(one: &CountedFact) -> u64 {
     }
 }
 
-/// A fact of a call, unless no figure of calls has it, such as the length of a talk.
+/// Renders a counted event, unless no drill-down statistic uses it, as with talk time.
 fn counted(one: &CountedFact) -> Option<api::CountedEvent> {
     let figures = DrillDownStat::ALL.into_iter();
     let figures = figures.filter(|figure| figure.counts(one.fact));
@@ -241,7 +241,7 @@ fn counted(one: &CountedFact) -> Option<api::CountedEvent> {
     })
 }
 
-/// The outcomes of a call, as figures count them.
+/// The outcomes of a call, as the statistics count them.
 fn counted_outcomes(row: &CdrRow) -> impl Iterator<Item = api::CountedEvent> {
     row.counted_outcomes().into_iter().map(|outcome| api::CountedEvent {
         at: row.ended_at.into(),

@@ -1,4 +1,4 @@
-//! How calls sound: now, as the nodes that carry them tell, and in records.
+//! Audio quality of live calls, as reported by the nodes that carry them, and of CDRs.
 
 use std::collections::HashMap;
 
@@ -48,12 +48,12 @@ fn lowest(scores: impl Iterator<Item = u16>) -> Option<f64> {
     scores.filter(|score| *score > 0).min().and_then(mos)
 }
 
-/// A score of hundredths as people write it; 0 is none.
+/// Converts a score in hundredths to a MOS; 0 means unmeasured.
 fn mos(score: u16) -> Option<f64> {
     (score > 0).then(|| f64::from(score) / 100.0)
 }
 
-/// A line for each direction of which something is known.
+/// One row per direction that has measurements.
 fn lines(caller: &str, leg: &LegRow, quality: &LegQuality) -> Vec<api::Quality> {
     let silent_ms = Some(quality.silent_ms).filter(|ms| *ms > 0);
     let ways = [("from", quality.from, silent_ms), ("to", quality.to, None)];

@@ -1,4 +1,4 @@
-//! The parties of a live call, and the parts of one that has ended.
+//! The parties of a live call, and the segments of an ended one.
 
 use strowger_api as api;
 use strowger_model::acd::monitoring::CallMonitor;
@@ -25,7 +25,7 @@ pub fn parties(row: &CallRow) -> Vec<api::Party> {
     live.map(party).collect()
 }
 
-/// True if a party hears another one whose sound has to be decoded and encoded again for it.
+/// True if audio from another leg must be transcoded for this one.
 fn is_transcoded(row: &CallRow, leg: &LegRow, audio: &Audio) -> bool {
     let differs = |other: &LegId| {
         let other = row.leg(*other).and_then(|other| other.codec);
@@ -62,7 +62,7 @@ pub fn listeners(row: &CallRow) -> Vec<api::Listener> {
     row.listeners.iter().map(listener).collect()
 }
 
-/// Leaves out supervisors of whom agents are not told. Those who have joined the talk are heard anyway.
+/// Removes monitoring supervisors who are hidden from agents. Those who have barged in are audible anyway.
 pub fn hide_listeners(call: &mut api::Call, row: &CallRow) {
     let is_hidden = |leg: &&LegRow| {
         let listener = row.monitor_at(leg);
@@ -157,7 +157,6 @@ pub fn segments(row: &CdrRow) -> Vec<api::Segment> {
     let segments = row.segments.iter().map(|one| (one.from, segment(one)));
     let menus = row.menus.iter().map(|one| (one.from, menu(one)));
     let mut all: Vec<(TimeMs, api::Segment)> = segments.chain(menus).collect();
-    // In the order in which they began.
     all.sort_by_key(|(from, _)| *from);
     all.into_iter().map(|(_, one)| one).collect()
 }

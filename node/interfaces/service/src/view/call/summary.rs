@@ -1,7 +1,6 @@
-//! One sentence that says what became of a call and why: what a supervisor wants to know before all
-//! details.
+//! Summarises a call's outcome and its cause in one sentence, for supervisors.
 //!
-//! Names come from [`CallSummariser`], because those of customers are in rows that the state does not hold.
+//! Names come from [`CallSummariser`], because customer names are in rows that the state does not hold.
 
 use strowger_api as api;
 use strowger_model::acd::outage::OutageEncounter;
@@ -16,18 +15,18 @@ use strowger_model::statistics::counted::CountedFact;
 use strowger_model::statistics::tally::Fact;
 use strowger_model::time::TimeMs;
 
-/// Waits that nobody calls a wait, ms.
+/// Shorter waits are reported as an immediate answer, ms.
 const AT_ONCE_MS: u64 = 3_000;
 
 pub struct CallSummariser<'a> {
     /// The caller: the customer's name, or the number.
     pub caller: String,
-    /// The customer outside whom a phone of the house has called, in the same way; `None` for any other call.
+    /// The callee of an outbound call, in the same form; `None` for any other call.
     pub called: Option<String>,
     pub agent: &'a dyn Fn(&AgentId) -> String,
 }
 
-/// A time as a clock shows it, such as `1:44`.
+/// Formats a duration such as `1:44`.
 pub fn format_duration(ms: u64) -> String {
     let seconds = ms / 1_000;
     let (hours, minutes, seconds) = (seconds / 3_600, seconds / 60 % 60, seconds % 60);
@@ -37,7 +36,7 @@ pub fn format_duration(ms: u64) -> String {
     }
 }
 
-/// Names with `and` before the last one.
+/// Joins names with commas and a final `and`.
 fn listed(names: &[String]) -> String {
     match names {
         [] => "nobody".to_owned(),
@@ -46,23 +45,23 @@ fn listed(names: &[String]) -> String {
     }
 }
 
-/// How an agent did not take a call. Sentences name those in this order.
+/// Why an agent missed an offer. Summaries list the reasons in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Miss {
-    /// The phones rang in vain.
+    /// Ring timeout.
     Silent,
-    /// By a key of the phone, or at a screen.
+    /// Declined on the phone or the desktop.
     Declined,
-    /// The phone said so. Some say it when somebody declines.
+    /// The phone responded busy. Some phones also do so on a decline.
     Busy,
-    /// The sound was not encrypted.
+    /// The phone rejected unencrypted media.
     Strict,
 }
 
 impl Miss {
     const ALL: [Self; 4] = [Self::Silent, Self::Declined, Self::Busy, Self::Strict];
 
-    /// The last reason that a phone of the agent has given, or a screen, for the offer that was missed at this time.
+    /// The last reason given by the agent's phones or desktop for the offer that was missed at `at`.
     fn of(legs: &[LegRow], agent: &AgentId, at: TimeMs) -> Self {
         let own = legs.iter().filter(|leg| matches!(&leg.role, LegRole::Agent(own) if own == agent));
         // The next offer may begin at the same moment.
@@ -93,7 +92,7 @@ impl Miss {
     }
 }
 
-/// Notes on the offers of a call, oldest first, which agents did not take them and why.
+/// Annotates a call's offers, given oldest first, with the agents who missed them and why.
 pub fn annotate_missed_offers(offers: &mut [api::Explanation], counted: &[CountedFact], legs: &[LegRow]) {
     let misses = counted.iter().filter(|one| one.fact == Fact::Missed);
     for (agent, at) in misses.filter_map(|one| Some((one.agent.as_ref()?, one.at))) {
@@ -117,9 +116,9 @@ fn outage_note(heard: Option<&OutageEncounter>) -> String {
     heard.map_or_else(String::new, |heard| format!(" An outage notice was played ({}).", heard.id))
 }
 
-/// Forwards that led nowhere, each with the number, so that a typing error is found.
+/// Describes failed forwards with their numbers, so that a typo is easy to spot.
 fn not_forwarded(forwards: &[ForwardInfo]) -> String {
-    // Numbers of people who were erased are empty.
+    // Erasure empties the number.
     let forwards = forwards.iter().filter(|one| !one.to.is_empty());
     let told = forwards.map(|ForwardInfo { by, to, why, .. }| {
         let sender = match why {
@@ -132,7 +131,7 @@ fn not_forwarded(forwards: &[ForwardInfo]) -> String {
 }
 
 impl CallSummariser<'_> {
-    /// Agents to whom the caller was offered in vain, and why; empty if there are none.
+    /// Describes the agents who missed an offer, and why; empty if there are none.
     fn missed(&self, counted: &[CountedFact], legs: &[LegRow]) -> String {
         let mut missed: Vec<(&AgentId, Vec<Miss>)> = Vec::new();
         let misses = counted.iter().filter(|one| one.fact == Fact::Missed);
@@ -161,7 +160,7 @@ impl CallSummariser<'_> {
         listed(&reasons)
     }
 
-    /// Why the caller waited, with `because`; empty if that is not known.
+    /// The `because` clause that explains the wait; empty if the reason is unknown.
     fn because(&self, hindrance: Option<&WaitReason>, counted: &[CountedFact], legs: &[LegRow]) -> String {
         let reason = match hindrance {
             Some(WaitReason::NobodyAtWork) => "the queue was unstaffed".to_owned(),
@@ -175,7 +174,7 @@ impl CallSummariser<'_> {
             }
             None => String::new(),
         };
-        // The hindrance is the one that the caller met on coming to the queue.
+        // The wait reason is the one that applied when the caller entered the queue.
         match (reason.as_str(), self.missed(counted, legs).as_str()) {
             ("", "") => String::new(),
             (only, "") | ("", only) => format!(" because {only}"),
@@ -183,7 +182,7 @@ impl CallSummariser<'_> {
         }
     }
 
-    /// An attempt to call a customer back. The customer is not the one who calls.
+    /// Summarises a callback attempt, in which the customer is the callee.
     fn called_back(&self, row: &CdrRow) -> String {
         let customer = &self.caller;
         let rung = row.legs.iter().find_map(|leg| match &leg.role {
@@ -193,7 +192,7 @@ impl CallSummariser<'_> {
         let agent = row.agent.as_ref().or(rung);
         let caller = agent.map_or_else(|| "The PBX".to_owned(), |agent| (self.agent)(agent));
         if row.disposition == Disposition::NoAnswer && row.cause == Cause::CANCELLED {
-            // The agent has hung up, the customer has called meanwhile, or somebody has cancelled it.
+            // The agent hung up, the customer called in meanwhile, or the callback was cancelled.
             return format!("{caller} called {customer} back; the call was cancelled before it was answered.");
         }
         let end = match (row.disposition, &row.queue) {
@@ -287,12 +286,12 @@ impl CallSummariser<'_> {
         }
     }
 
-    /// A call that ended in no queue.
+    /// Summarises a call that did not end in a queue.
     fn outside_queues(&self, row: &CdrRow) -> String {
         let dialled = row.calling_and_called().1;
         let (caller, to) = (&self.caller, self.called.as_deref().unwrap_or(dialled));
         if row.is_unanswered_originate() {
-            // A text or recording may have been meant for the phone itself.
+            // A TTS or audio playback call has no other destination.
             let meant = Some(to).filter(|to| !to.is_empty());
             let end = meant.map_or_else(String::new, |to| format!(", so {to} was not called"));
             return format!("{caller} did not answer the originating call{end}.");
@@ -370,7 +369,7 @@ mod tests {
 
     use super::*;
 
-    /// A record of a call that came to the queue main at 0.
+    /// The CDR of a call that entered the queue `main` at time 0.
     fn record(disposition: &str, more: Value) -> CdrRow {
         let mut row = json!({
             "id": 1, "call": 1, "tenant": "t", "from": "1", "to": "4008", "direction": "In",
@@ -384,7 +383,7 @@ mod tests {
         encoding::decode(&encoding::encode(&row)).expect("a record")
     }
 
-    /// The leg of a phone of this agent that has refused the call.
+    /// An agent leg that ended with this cause.
     fn refused(agent: &str, (status, q850): (u16, u16)) -> Value {
         json!({ "id": 1, "role": { "Agent": agent }, "target": null, "want": "Alert",
             "seen": "Ended", "sip_call_id": "", "remote": null, "codec": null, "held": false,

@@ -1,4 +1,4 @@
-//! Client quotas: their use, and their alarms.
+//! Client quotas: usage and alarms.
 
 use strowger_api as api;
 use strowger_model::clients::storage::MB;

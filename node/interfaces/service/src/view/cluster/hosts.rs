@@ -1,7 +1,6 @@
-//! Faults of the nodes' machines: addresses they cannot have, and full disks.
+//! Host-level findings: service addresses that a node cannot hold, and full disks.
 //!
-//! Worked out from rows, so that every node shows the same. The consequences are decided in
-//! `apply`, not here.
+//! Derived from rows, so that every node shows the same. The consequences are decided in `apply`, not here.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -14,10 +13,10 @@ use strowger_state::State;
 
 use crate::view::operations::alarms::Finding;
 
-/// All faults of the nodes' machines, except for the nodes' own conditions.
+/// All host findings, except the alarms that nodes raise themselves.
 pub(crate) fn findings(state: &State) -> Vec<Finding> {
     let mut found = Vec::new();
-    // The addresses that a node cannot have for one reason.
+    // The addresses that each node cannot hold, grouped by reason.
     let mut barred: BTreeMap<(NodeId, String), (Vec<IpAddr>, &'static str)> = BTreeMap::new();
     for row in state.addresses.values() {
         if let Some(finding) = unserved(row) {
@@ -26,7 +25,7 @@ pub(crate) fn findings(state: &State) -> Vec<Finding> {
         }
         for (node, why) in &row.barred {
             let up = state.nodes.get(node).is_some_and(|node| node.up);
-            // Where addresses do not move, other nodes are not expected to have them.
+            // Where addresses do not fail over, other nodes are not expected to hold them.
             if up && *why != AddressBarReason::NotHere {
                 let entry = barred.entry((*node, strowger_api::reword(&why.to_string())));
                 let (addresses, _) = entry.or_insert((Vec::new(), why.remedy()));
@@ -54,7 +53,7 @@ pub(crate) fn findings(state: &State) -> Vec<Finding> {
     found
 }
 
-/// The holder of an address when no other node that is up can have it.
+/// The holder of an address, if no other serving node is eligible for it.
 fn only_holder(state: &State, address: IpAddr) -> Option<NodeId> {
     let row = state.addresses.get(&address)?;
     let holder = row.holder?;
@@ -86,7 +85,7 @@ fn unserved(row: &AddressRow) -> Option<Finding> {
     for (why, nodes) in reasons {
         what.push_str(&format!("; {}: {why}", nodes.join(", ")));
     }
-    // A machine that is down may be able to have it.
+    // A node that is down may be eligible for it.
     let next = row.barred.values().find(|why| **why != AddressBarReason::NotHere).map_or(
         "start the nodes that are down, or correct service_addresses in the site file",
         AddressBarReason::remedy,
@@ -94,7 +93,7 @@ fn unserved(row: &AddressRow) -> Option<Finding> {
     Some(Finding::new(code::ADDRESS_UNHELD, address, what, next))
 }
 
-/// Why a node serves nothing although it is up, as texts; empty if it serves.
+/// Why a running node is not serving; empty if it is.
 pub fn not_serving_reasons(state: &State, node: NodeId) -> Vec<String> {
     let mut why = Vec::new();
     let own = state.nodes.get(&node);

@@ -1,8 +1,7 @@
-//! Nodes and service addresses, as the committed state has them and as the answering node sees
-//! them.
+//! Nodes and service addresses, from the committed state and from the responding node's own view.
 //!
-//! Without a majority the committed state is out of date: nobody can commit that a node is down,
-//! or that this node has been started again. What this node can reach then counts instead.
+//! Without quorum the committed state is stale, because neither a node failure nor this node's restart can be
+//! committed. This node's reachability is used instead.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,19 +18,18 @@ use crate::view::operations::backups;
 
 #[derive(Clone, Copy, Debug)]
 pub struct NodeReachability<'a> {
-    /// The node that answers.
+    /// The responding node.
     pub own: NodeId,
-    /// The incarnation it runs as.
+    /// The responding node's incarnation.
     pub incarnation: u64,
-    /// The members of the cluster, and which of them answer.
+    /// The cluster members and their liveness.
     pub members: &'a [Member],
-    /// True while this node reaches no majority.
+    /// True while this node has no quorum.
     pub cut_off: bool,
 }
 
 impl NodeReachability<'_> {
-    /// The state of a node in a word. `fenced_off` is what the node says itself, if it was asked
-    /// and answered.
+    /// A node's state label. `is_fenced` is the node's own report, if it responded.
     pub(crate) fn state(&self, state: &State, id: NodeId, fenced_off: Option<bool>) -> &'static str {
         let row = state.nodes.get(&id);
         let member = self.member(id).map(|member| member.liveness);
@@ -39,7 +37,7 @@ impl NodeReachability<'_> {
         match (member, fenced_off) {
             _ if !is_up => "down",
             (Some(Liveness::Dead { .. }), _) | (_, Some(true)) => "down",
-            // A node that says nothing may hang: its kernel still holds the connections.
+            // An unresponsive node may be hung while its kernel keeps the connections open.
             (Some(Liveness::Suspect { .. }), _) | (_, None) => "suspect",
             _ if row.is_some_and(|row| row.draining) => "draining",
             _ => "up",
@@ -56,7 +54,7 @@ impl NodeReachability<'_> {
         members.filter(|id| !self.answers(*id)).collect()
     }
 
-    /// Why the holder of a service address does not serve it, as far as only this node knows.
+    /// Why a service address is not served, where only this node's own view shows it.
     pub(crate) fn unserved_reason(&self, state: &State, row: &AddressRow) -> Option<&'static str> {
         let holder = row.holder.filter(|_| self.cut_off)?;
         let is_this_start = || {
@@ -82,9 +80,8 @@ impl NodeReachability<'_> {
     }
 }
 
-/// Nodes known to the cluster or to the replicated state. `answers` are the reports of the
-/// nodes about themselves; `last_log` is the end of the leader's log, as far as this node
-/// knows.
+/// Nodes known to the cluster or to the replicated state. `statuses` are the nodes' self-reports; `last_log` is the
+/// leader's last log index, as far as this node knows.
 pub fn nodes(
     state: &State,
     reach: &NodeReachability<'_>,
@@ -141,8 +138,7 @@ fn host(address: &str) -> String {
     address.rsplit_once(':').map_or(address, |(host, _)| host).to_owned()
 }
 
-/// The number of nodes in each state, without asking them. `fenced_off` says whether this node is
-/// fenced off.
+/// The number of nodes in each state, without querying them. `is_fenced` applies to this node.
 pub fn nodes_by_state(state: &State, reach: &NodeReachability<'_>, fenced_off: bool) -> BTreeMap<&'static str, u64> {
     let mut counts = BTreeMap::from(["up", "suspect", "down", "draining"].map(|word| (word, 0)));
     for id in state.nodes.keys() {
@@ -182,7 +178,7 @@ pub fn cluster(
     }
 }
 
-/// Service addresses in the order of the site.
+/// Service addresses in site order.
 fn service_addresses(state: &State, reach: &NodeReachability<'_>) -> Vec<api::ServiceAddress> {
     let mut rows: Vec<_> = state.addresses.values().collect();
     rows.sort_by_key(|row| (row.place, row.address));
@@ -219,7 +215,7 @@ mod tests {
 
     use super::*;
 
-    /// Three nodes that the committed state takes to be up; the third holds an address.
+    /// Three nodes that are up in the committed state; the first and the third each hold an address.
     fn state() -> State {
         let mut state = State::default();
         for number in 1..=3 {
@@ -271,7 +267,7 @@ mod tests {
         node.up = false;
         state.nodes.insert(node);
         assert!(says_so(&state));
-        // No node can have it, so it has not gone down with this one.
+        // No node is eligible for this address, so its loss is unrelated to the failed node.
         let mut row = state.addresses[&std::net::IpAddr::from([192, 0, 2, 9])].clone();
         row.holder = None;
         row.barred = [1, 2, 3].map(|node| (NodeId(node), AddressBarReason::NotHere)).into();

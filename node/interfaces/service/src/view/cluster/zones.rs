@@ -1,4 +1,4 @@
-//! What the loss of each zone would cost, and the alarms about failback.
+//! The impact of losing each zone, and failback alarms.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -20,7 +20,7 @@ use strowger_state::State;
 use crate::view::count;
 use crate::view::operations::alarms::Finding;
 
-/// The longest scan of the recordings. Below the CLI's request timeout.
+/// The timeout for scanning the recordings; below the CLI's request timeout.
 const CENSUS_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// The attachment files that each responding node lacks.
@@ -38,7 +38,7 @@ impl ReplicaCensus {
             if began.elapsed() > CENSUS_TIMEOUT {
                 return None;
             }
-            // The holders of a new recording confirm their copies one after the other.
+            // A new recording's replicas are confirmed one at a time, so recent ones are skipped.
             if let Some(row) = decode_row::<RecordingRow>(&row)
                 && row.archived().is_none()
                 && row.ended_at.is_some_and(|end| now.distance(end) >= 3 * RECORDING_SETTLED_MS)
@@ -108,7 +108,7 @@ fn confined_files(missing: &MissingFiles, inside: &[&NodeRow], outside: &[&NodeR
     Some(count(absent.difference(&lost).count()))
 }
 
-/// Preferred zones without effect, and failbacks that calls have delayed for long.
+/// Ineffective preferred zones, and failbacks that calls have delayed too long.
 pub(crate) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
     let mut found = Vec::new();
     for row in state.sites.values() {

@@ -1,4 +1,4 @@
-//! What a message shows in place: its new text and its previews.
+//! The inline content of a message: its new text and its previews.
 
 use strowger_api as api;
 use strowger_model::conversation::{Message, MessageContent, MessageSender, reply_text};

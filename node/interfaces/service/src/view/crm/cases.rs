@@ -1,4 +1,4 @@
-//! Cases as the interface shows them.
+//! API views of cases.
 
 use std::collections::BTreeMap;
 
@@ -37,7 +37,7 @@ pub fn case(rows: &dyn RowsRead, site: &Site, row: &Case) -> api::Case {
     }
 }
 
-/// A case as lists show it.
+/// A case without its notes and actions, for lists.
 pub fn listed_case(rows: &dyn RowsRead, site: &Site, row: &Case) -> api::Case {
     let content = &row.content;
     let customer = content.customer.as_ref();
@@ -92,7 +92,7 @@ pub(crate) fn appointment(case: &Case, row: &Appointment) -> api::Appointment {
     }
 }
 
-/// When the call that was promised for a case can be made first, if its campaign calls nobody at the promised time.
+/// The earliest time for a case's promised callback, if its campaign is outside calling hours at the promised time.
 pub fn earliest_call_time(state: &State, site: &Site, row: &Case) -> Option<TimeMs> {
     let promised = row.content.call_back.filter(|_| row.is_open())?;
     let campaign = site.case_kind(&row.content.kind)?.campaign.as_ref()?;
@@ -102,7 +102,7 @@ pub fn earliest_call_time(state: &State, site: &Site, row: &Case) -> Option<Time
     hours.next_open_at(at).filter(|opens| *opens > at)
 }
 
-/// Kinds of which cases should have been closed already.
+/// One finding per case kind that has overdue cases.
 pub(crate) fn findings(state: &State) -> Vec<Finding> {
     let sums = state.case_sums.values().filter(|sum| sum.overdue > 0);
     let finding = |sum: &CaseSumRow| {
@@ -144,7 +144,7 @@ pub fn case_kinds(site: &Site) -> Vec<api::CaseKind> {
     site.case_kinds().into_iter().map(shown).collect()
 }
 
-/// Counts of cases, those with the most opened first.
+/// Case counts, sorted by cases opened, descending.
 pub fn case_counts(
     rows: &dyn RowsRead,
     site: &Site,
@@ -176,7 +176,7 @@ pub fn case_counts(
     all
 }
 
-/// The name of a group of cases as people read it.
+/// The display title of a group of cases.
 fn title(rows: &dyn RowsRead, site: &Site, by: CountBy, name: &str) -> String {
     let found = match by {
         CountBy::Kind => Some(site.case_title(&KindName::from(name)).to_owned()),
@@ -190,7 +190,7 @@ fn title(rows: &dyn RowsRead, site: &Site, by: CountBy, name: &str) -> String {
     found.unwrap_or_else(|| name.to_owned())
 }
 
-/// The first text that people have written about a product, such as its model.
+/// A product's first field value, such as its model.
 pub fn product_title(rows: &dyn RowsRead, site: &Site, id: &str) -> Option<String> {
     let kind = KindName::from(PRODUCT);
     let record = read_record(rows, &site.tenant, &kind, &RecordId::from(id))?;
@@ -199,12 +199,12 @@ pub fn product_title(rows: &dyn RowsRead, site: &Site, id: &str) -> Option<Strin
     texts.next().cloned()
 }
 
-/// The open cases of a list, such as those of a customer, as somebody sees them who answers for this client company.
+/// The open cases of a list, such as a customer's, that are visible when answering for this client.
 pub fn open_cases(rows: &dyn RowsRead, site: &Site, list: CaseList, client: Option<&ClientName>) -> Vec<api::Case> {
     desk_cases(rows, site, vec![list], |case| is_visible_to_client(case.content.client.as_ref(), client))
 }
 
-/// The open cases for which an agent works, of which a date has come or comes within a day.
+/// An agent's open cases with a date that is past or within a day.
 pub fn cases_of_agent(
     rows: &dyn RowsRead,
     site: &Site,

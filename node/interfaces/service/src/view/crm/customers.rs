@@ -1,4 +1,4 @@
-//! Customers, their contacts, records, history and imports as the interface shows them.
+//! API views of customers and their contacts, records, history and imports.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -73,7 +73,7 @@ pub fn history(versions: &[Version]) -> Vec<api::PastVersion> {
     all.collect()
 }
 
-/// The versions of those who were merged into a customer, newest first for each of them.
+/// The versions of the duplicates merged into a customer, newest first for each.
 pub fn merged_history(
     rows: &(impl RowsRead + ?Sized),
     tenant: &TenantId,
@@ -99,7 +99,7 @@ fn changes(before: &BTreeMap<String, String>, since: &BTreeMap<String, String>) 
     changed.collect()
 }
 
-/// A contact, stored under `place` in its customer's timeline.
+/// A contact, stored under `key` in its customer's timeline.
 pub fn interaction(place: &[u8], row: &Interaction) -> api::Interaction {
     api::Interaction {
         id: row.id.into(),

@@ -1,4 +1,4 @@
-//! People who are being erased: how far that has come, and the backups in which they still are.
+//! Erasures: their progress, and the backups that still contain the erased data.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -32,7 +32,7 @@ pub fn receipts(rows: impl Iterator<Item = ErasureRow>) -> Vec<ErasureRow> {
     requests.into_values().rev().collect()
 }
 
-/// The whole is only as far as its slowest part.
+/// Merges a part into the total, which is only as far along as its slowest part.
 fn add_part(whole: &mut ErasureRow, part: ErasureRow) {
     let latest = |one: Option<TimeMs>, other: Option<TimeMs>| Some(one?.max(other?));
     whole.gone_at = latest(whole.gone_at, part.gone_at);
@@ -56,7 +56,7 @@ fn add_distinct<T: PartialEq>(all: &mut Vec<T>, mut more: Vec<T>) {
     all.append(&mut more);
 }
 
-/// An erasure as everybody may see it who may know of it.
+/// Renders an erasure without personal data.
 pub fn erasure(state: &State, row: &ErasureRow) -> api::Erasure {
     let nodes = state.nodes.values().filter(|_| row.confirmed_at.is_none());
     let nodes = nodes.map(|node| api::ErasureNode {
@@ -103,7 +103,8 @@ pub fn erasure(state: &State, row: &ErasureRow) -> api::Erasure {
     }
 }
 
-/// A node's alarm counts until its purge, and its host report from then on.
+/// A note if PostgreSQL may still hold the data. Before a node's purge its alarm decides this, and afterwards its host
+/// report.
 fn postgres_backlog(state: &State, row: &ErasureRow) -> Option<String> {
     let is_behind = row.confirmed_at.is_none()
         && state.nodes.values().any(|node| {
@@ -144,7 +145,7 @@ pub fn erased_tables(receipt: &ErasureTableCounts) -> Vec<api::ErasedTable> {
     tables.collect()
 }
 
-/// The backups that were taken before the person was gone, oldest first.
+/// The backups taken before the erasure completed, oldest first.
 fn backups<'s>(state: &'s State, row: &ErasureRow) -> Vec<(NodeId, &'s RetainedBackup)> {
     let all = state.nodes.values().flat_map(|node| {
         let kept = node.host.backups.kept.iter();
@@ -156,13 +157,13 @@ fn backups<'s>(state: &'s State, row: &ErasureRow) -> Vec<(NodeId, &'s RetainedB
     old
 }
 
-/// When newer backups will have taken the place of this one: one is taken each night.
+/// When nightly rotation will have replaced this backup.
 fn gone_at(backup: &RetainedBackup) -> Option<TimeMs> {
     let days = Some(u64::from(backup.keep)).filter(|days| *days > 0);
     days.map(|days| backup.at.plus(days * DAY_MS))
 }
 
-/// An alarm for each node that still has data of people who were erased a day ago.
+/// An alarm for each node that still holds data erased more than a day ago.
 pub(crate) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
     let overdue = |row: &&ErasureRow| {
         let gone_at = row.gone_at;
@@ -198,7 +199,7 @@ mod tests {
 
     use super::*;
 
-    /// Somebody was erased at noon of the first day. The first node is clean; the second one is down.
+    /// An erasure completed at noon on the first day. The first node is wiped; the second is down.
     fn state() -> (State, ErasureRow) {
         let mut state = State::default();
         let backup = |at, keep| RetainedBackup { at: TimeMs(at), place: format!("/backups/{at}"), keep };

@@ -1,5 +1,4 @@
-//! The lead about which a call is, as the screen of an agent shows it, those with which the agent is to go on, and the
-//! products to choose for one.
+//! Leads on the agent desktop: the current call's lead, due follow-ups and product search.
 
 use strowger_api as api;
 use strowger_model::crm::customer::read_customer;
@@ -16,13 +15,13 @@ use crate::limits;
 use crate::security::access_scope::AccessScope;
 use crate::view::desktop::current_customer::is_visible_to_client;
 
-/// The form that a field of leads has in the site.
+/// The configured type of a lead field.
 fn form<'s>(site: &'s Site, name: &str) -> Option<&'s FieldType> {
     let field = site.kind(&lead::kind())?.field(name)?;
     Some(&field.form)
 }
 
-/// The kind of record that leads name as their product; `None` if they have a text there.
+/// The record kind that a lead's product links to; `None` if the field is free text.
 fn product_kind(site: &Site) -> Option<&KindName> {
     match form(site, "product") {
         Some(FieldType::Link(kind)) => Some(kind),
@@ -37,7 +36,7 @@ fn product(rows: &dyn RowsRead, site: &Site, id: String) -> api::DeskProduct {
     api::DeskProduct { id, name }
 }
 
-/// Puts on a desk with a call the lead that the talk is about, and the words to choose for one. The call `began` then.
+/// Adds the current call's lead and its interest choices to a desk. `started` is the start of the call.
 pub(crate) fn add_to_desk(
     rows: &dyn RowsRead,
     desk: &mut api::Desk,
@@ -71,7 +70,7 @@ pub(crate) fn add_to_desk(
     desk.can.push("lead".to_owned());
 }
 
-/// Puts the leads on a desk with which the agent is to go on now.
+/// Adds the agent's due leads to a desk.
 pub(crate) fn add_due_leads(
     rows: &dyn RowsRead,
     desk: &mut api::Desk,
@@ -100,13 +99,13 @@ pub(crate) fn add_due_leads(
         }
     });
     desk.leads = shown.collect();
-    // As for cases, the phone of the agent calls.
+    // As with cases, the call is placed from the agent's phone.
     if !desk.leads.is_empty() && desk.can.iter().any(|word| word == "case_call") {
         desk.can.push("lead_call".to_owned());
     }
 }
 
-/// Takes away what people have written about leads, for somebody who is not to see names.
+/// Masks lead names and notes for a principal who may not see names.
 pub(crate) fn redact(desk: &mut api::Desk) {
     let own = desk.call.iter_mut().filter_map(|call| call.lead.as_mut());
     let own = own.filter_map(|lead| lead.note.as_mut());
@@ -117,7 +116,7 @@ pub(crate) fn redact(desk: &mut api::Desk) {
     }
 }
 
-/// The name by which people know a record: the first of its fields that is filled in.
+/// A record's display name: its first non-empty field.
 pub(crate) fn record_title(rows: &dyn RowsRead, site: &Site, kind: &KindName, id: &RecordId) -> Option<String> {
     name_of(site, &read_record(rows, &site.tenant, kind, id)?).cloned()
 }
@@ -128,8 +127,7 @@ fn name_of<'r>(site: &Site, record: &'r Record) -> Option<&'r String> {
     texts.find(|text| !text.is_empty())
 }
 
-/// Products in which all these words stand, in the order of their ids. Those of another client company than the one for
-/// which a call is answered are left out.
+/// Products that contain all search terms, ordered by id. Products of clients other than the call's are omitted.
 pub fn products(
     rows: &dyn RowsRead,
     site: &Site,

@@ -1,4 +1,4 @@
-//! Standings, segments and values of customers as the interface shows them.
+//! API views of customer segmentation: profiles, segments and computed values.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ use strowger_model::crm::{Customer, FieldSpec, FieldType};
 use strowger_model::ids::ClientName;
 use strowger_model::site::{SegmentSpec, Site};
 
-/// The standing of a customer. Segments and values that have left the site are not shown.
+/// A customer's computed profile. Segments and values that were removed from the site are omitted.
 pub fn customer_profile(site: &Site, row: &Customer) -> api::ComputedProfile {
     let standing = &row.standing;
     let missing = standing.missing.iter().map(|name| key_field(site, name));
@@ -43,7 +43,7 @@ pub fn customer_profile(site: &Site, row: &Customer) -> api::ComputedProfile {
     }
 }
 
-/// The title of a field of customers, or else its name.
+/// The title of a customer field, or else its name.
 fn title(site: &Site, name: &str) -> String {
     let title = find_spec(&site.records.customer_fields, name).map(|field| &field.title);
     let title = title.filter(|title| !title.is_empty());
@@ -69,11 +69,11 @@ pub(crate) fn choices(spec: Option<&FieldSpec>) -> Vec<String> {
     }
 }
 
-/// The standing of a caller of whom only the number is known: with the name, a customer is made.
+/// The profile of an unidentified caller, which asks for the name so that a customer can be created.
 pub(crate) fn unknown_caller_profile(site: &Site) -> api::ComputedProfile {
     let mut name = key_field(site, "name");
     if name.ask.is_empty() {
-        // As with statements, the country says in which language people read.
+        // As with statements, the country determines the language.
         let is_chinese = site.numbering.country == "86";
         let ask = match is_chinese {
             true => "请问您怎么称呼？",
@@ -93,12 +93,12 @@ pub(crate) fn offer(site: &Site, segment: Option<&str>) -> Option<api::CustomerO
     })
 }
 
-/// A count; the sums of the exchange are never below zero.
+/// Converts a counter, which is never negative.
 fn number(count: i64) -> u64 {
     u64::try_from(count).unwrap_or(0)
 }
 
-/// The segments and values of a site, with the numbers of its customers and the last look at all of them.
+/// A site's segments and computed values, with customer counts and the last re-segmentation run.
 pub fn customer_segments(
     site: &Site,
     counts: &ProfileCounts,
@@ -156,7 +156,7 @@ fn last_sorting(row: &SegmentationRow) -> api::SegmentationRun {
     }
 }
 
-/// The steps from a name to a sale, of all customers or those of a client company.
+/// The sales funnel of all customers, or of one client's.
 pub fn customer_funnel(site: &Site, client: Option<&ClientName>, counts: &ProfileCounts) -> api::SalesFunnel {
     let by_field = |counts: &BTreeMap<String, i64>| {
         let fields = counts.iter().map(|(name, count)| api::MissingCount {

@@ -1,4 +1,4 @@
-//! Scripts for agents, and the ways that talks took through them.
+//! Agent scripts, and the paths that calls took through them.
 
 use strowger_api as api;
 use strowger_model::conversation::ConversationRow;
@@ -20,7 +20,7 @@ pub(crate) fn script(site: &Site, name: &str) -> Option<api::DeskScript> {
     Some(api::DeskScript { name: name.to_owned(), steps: steps.map(step).collect() })
 }
 
-/// The script of a conversation's queue, and its answers unless the script has changed under them.
+/// The script of a conversation's queue, and its answers unless a script change has invalidated them.
 pub(crate) fn conversation_script(site: &Site, row: &ConversationRow) -> Option<(api::DeskScript, Vec<String>)> {
     let name = site.queues.get(&row.queue)?.guide.as_ref();
     let name = name.filter(|name| site.can_use_script(row.client.as_ref(), name))?;
@@ -31,7 +31,7 @@ pub(crate) fn conversation_script(site: &Site, row: &ConversationRow) -> Option<
     Some((script(site, name)?, answers))
 }
 
-/// The ways through scripts in the talks of these agents.
+/// The script paths of the selected agents.
 pub(crate) fn script_paths(
     summary: &WrapUpSummary,
     is_wanted: impl Fn(Option<&AgentId>) -> bool,

@@ -76,7 +76,8 @@ pub(super) fn add_to_desk(
     Some(lead)
 }
 
-/// A named lead is not asked for a name, and a transfer shows their number instead of the colleague's.
+/// For a lead with a name, drops the name prompt, and after a transfer shows the lead's number instead of the
+/// colleague's.
 fn identify_callee(desk: &mut api::Desk, task: &CallTask) {
     if let Some(call) = desk.call.as_mut().filter(|call| call.direction == "in") {
         call.from = task.number.to_string();

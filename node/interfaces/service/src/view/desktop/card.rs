@@ -1,4 +1,4 @@
-//! The card of the customer on the screen of an agent.
+//! The customer record in an agent's screen pop.
 
 use strowger_api as api;
 use strowger_model::crm::customer::read_customer;
@@ -10,7 +10,7 @@ use strowger_model::site::Site;
 
 use crate::limits;
 
-/// The customer's card; `None` if the number belongs to nobody known. `same` are the customers with this number.
+/// The screen pop; `None` if the number matches no customer. `matches` are the customers with this number.
 pub(crate) fn customer_card(
     rows: &dyn RowsRead,
     site: &Site,

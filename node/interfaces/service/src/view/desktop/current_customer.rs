@@ -1,5 +1,5 @@
-//! The screen of an agent has more for the work on the customer at hand: purchases and other records, the cases that
-//! the call is about, the kinds of case to choose from, and what the agent has begun to write.
+//! Desktop data for working on the current customer: purchases and other records, the call's cases, the available case
+//! kinds and the agent's draft.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -27,8 +27,8 @@ use crate::view::crm::cases::{listed_case, open_cases};
 use crate::view::crm::leads::record_title as called_there;
 use crate::view::crm::segmentation::unknown_caller_profile;
 
-/// Adds to a desk with a call what stored rows and the site say about the work on it. Of an unknown caller there
-/// is only the number: then the card asks for the name, and has the cases for that number.
+/// Adds cases, case kinds and records to a desk with a call. For an unidentified caller, the screen pop asks for the
+/// name and lists the cases for the number.
 pub(crate) fn complete_desk(
     rows: &dyn RowsRead,
     desk: &mut api::Desk,
@@ -69,8 +69,8 @@ pub(crate) fn complete_desk(
     }
 }
 
-/// Asks for the name of a customer of whom there is none yet, for example because a lead came first. A company's own system
-/// has the names of its customers.
+/// Prompts for the name of a customer who has none yet, such as one created from a lead. Customers from an external CRM
+/// are named there.
 fn ask_for_name(card: &mut api::DeskCard, site: &Site) {
     let customer = card.customer.as_ref();
     let is_nameless = customer.is_some_and(|one| one.name.is_empty() && one.fetched_from.is_none());
@@ -82,12 +82,12 @@ fn ask_for_name(card: &mut api::DeskCard, site: &Site) {
     }
 }
 
-/// True unless a thing belongs to another client company than the one for which a call is answered.
+/// True unless an item belongs to a client other than the one the call is answered for.
 pub(crate) fn is_visible_to_client(own: Option<&ClientName>, client: Option<&ClientName>) -> bool {
     own.is_none() || client.is_none() || own == client
 }
 
-/// The newest records of a customer, whatever their kinds.
+/// A customer's newest records, of any kind.
 pub fn records_of_customer(
     rows: &dyn RowsRead,
     site: &Site,
@@ -108,13 +108,13 @@ pub fn records_of_customer(
             fields: fields_of(rows, site, (one, spec)),
         }));
     }
-    // Those of one day stay in the order of their kinds.
+    // The sort is stable, so records of one day stay ordered by kind.
     shown.sort_by_cached_key(|one| Reverse(one.day.clone()));
     shown.truncate(limits::DESK_RECORDS);
     shown
 }
 
-/// The day on which a record happened: that in its first date, or else the one on which it was written down.
+/// A record's date: its first event date field, or else its creation date.
 fn day_of(record: &Record, spec: &KindSpec, zone: &TimeZone) -> String {
     let dates = spec.fields.iter();
     let mut dates = dates.filter(|field| is_event_date(&record.content.kind, field));
@@ -124,7 +124,7 @@ fn day_of(record: &Record, spec: &KindSpec, zone: &TimeZone) -> String {
     day.cloned().unwrap_or_else(made)
 }
 
-/// The fields of a record that are filled in.
+/// A record's non-empty fields.
 fn fields_of(rows: &dyn RowsRead, site: &Site, (record, spec): (&Record, &KindSpec)) -> Vec<api::DeskField> {
     let fields = spec.fields.iter().filter_map(|field: &FieldSpec| {
         let text = record.content.fields.get(&field.name)?;
@@ -155,7 +155,7 @@ fn warranty_end(rows: &dyn RowsRead, site: &Site, (record, spec): (&Record, &Kin
     bought.checked_add(Span::new().try_months(months).ok()?).ok()
 }
 
-/// Takes away what people have written about a customer, for somebody who is not to see names.
+/// Masks record fields for a principal who may not see names.
 pub fn redact(records: &mut [api::DeskRecord]) {
     for field in records.iter_mut().flat_map(|record| &mut record.fields) {
         HIDDEN.clone_into(&mut field.value);
@@ -186,7 +186,7 @@ fn wish_of(change: &CaseChange) -> api::CaseRequest {
                 due,
                 call_back,
                 note,
-                // These come from the call again.
+                // These are derived from the call again on submit.
                 number: _,
                 call: _,
                 agent: _,
@@ -211,7 +211,7 @@ fn wish_of(change: &CaseChange) -> api::CaseRequest {
     }
 }
 
-/// Texts of fields as a wish has them: an empty one is to be removed.
+/// Converts fields to a merge patch, in which an empty value removes the field.
 fn wishes_of(fields: &BTreeMap<String, String>) -> BTreeMap<String, Option<String>> {
     let wishes = fields.iter().map(|(name, text)| {
         let text = Some(text.clone()).filter(|text| !text.is_empty());

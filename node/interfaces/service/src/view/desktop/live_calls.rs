@@ -50,13 +50,13 @@ pub(super) fn remote_number(state: &State, site: &Site, call: &CallRow, own: &Le
     }
 }
 
-/// Shows the party that was handed to the agent, at `number`, instead of the call's originator.
+/// Shows the party that was transferred or connected to the agent, at `number`, instead of the call's originator.
 pub(super) fn show_handed_party(shown: &mut api::DeskCall, call: &CallRow, own: &LegRow, number: &str) {
     if is_outbound(call, own) || handed_leg(call, own).is_none() {
         return;
     }
     shown.with = (!number.is_empty()).then(|| number.to_owned());
-    // Desktops take `ringing` with `out` for a call that the agent is dialling.
+    // Desktops interpret `ringing` with `out` as a call that the agent is dialling.
     if call.is_customer_first() && shown.state != "ringing" {
         "out".clone_into(&mut shown.direction);
         number.clone_into(&mut shown.to);

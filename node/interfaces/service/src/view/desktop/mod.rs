@@ -1,6 +1,6 @@
-//! The screen of an agent: what the state says of it, and then what stored rows add.
+//! The agent desktop view, built in two steps: from the state, then from stored rows.
 //!
-//! The customer's card needs the rows. They are read after the state is unlocked.
+//! The screen pop needs the rows, which are read after the state lock is released.
 
 pub(crate) mod agent_scripts;
 mod campaign_lead;
@@ -57,41 +57,41 @@ use crate::desktop::colleagues;
 use crate::security::access_scope::{AccessScope, CaseScope, agent_rows};
 use crate::view::acd::oldest_entry;
 
-/// Commands that call somebody from the phone of the agent.
+/// Commands that place a call from the agent's phone.
 const CALLS_OUT: [&str; 2] = ["call_dial", "case_call"];
 
-/// The things that stored rows have to add to a desk.
+/// The lookups in stored rows that are needed to complete a desk.
 pub struct DeskLookups {
     scope: AccessScope,
     cases: CaseScope,
     site: Arc<Site>,
-    /// The call on the desk, if it is over: its record says more.
+    /// The desk's call if it has ended, so that its CDR is read.
     ended: Option<CallId>,
     customer: Option<CustomerId>,
-    /// The number outside, if it is known whose it is.
+    /// The external number, if it is verified.
     number: Option<E164>,
-    /// The same, if it is nobody's whom the exchange knows.
+    /// The verified external number, if it matches no customer.
     unknown: Option<E164>,
-    /// The other party may become a customer, also after the call: the number is known, and proved.
+    /// The remote party may be made a customer, even after the call, because the number is known and verified.
     may_meet: bool,
-    /// When the call began, unless it is over.
+    /// The start of the call, unless it has ended.
     began: TimeMs,
-    /// The client company for which the call is answered.
+    /// The client on whose behalf the call is answered.
     client: Option<ClientName>,
-    /// The other party's number, for the page of another program.
+    /// The remote party's number, for the screen pop URL.
     other: String,
-    /// The segment whose offer stands on the customer's card in this call.
+    /// The segment whose offer is shown in this call's screen pop.
     offer: Option<String>,
-    /// The day, and the sources of calls and of conversations.
+    /// Today's interval, and the statistics sources for calls and conversations.
     today: (IntervalSelection, [StatsSource; 2]),
     /// The agent's own cases are shown.
     has_cases: bool,
     task: Option<TaskId>,
-    /// The task for which the call was dialled, whoever has it now.
+    /// The task for which the call was dialled, even if it has since been transferred.
     dialled_for: Option<CallTask>,
-    /// Recordings on which supervisors have left a mark.
+    /// Recordings that a supervisor has marked.
     reviewed: Vec<RecordingId>,
-    /// The agent talks with a caller of a queue, who counts as answered. The length of that talk is not known yet.
+    /// The agent is on a queue call, which counts as answered but has no talk time yet.
     talks: bool,
 }
 
@@ -101,7 +101,7 @@ impl DeskLookups {
     }
 }
 
-/// The desk of an agent as the state has it; `None` if there is no such agent.
+/// The part of an agent's desk that comes from the state; `None` if the agent does not exist.
 pub fn desk(state: &State, scope: &AccessScope, now: TimeMs, name: &str) -> Option<(api::Desk, DeskLookups)> {
     let id = AgentId::from(name);
     let agent = agent_rows(state, &id).next()?;
@@ -157,7 +157,7 @@ pub fn desk(state: &State, scope: &AccessScope, now: TimeMs, name: &str) -> Opti
         rest.other.clone_from(&last.number);
         rest.may_meet = last.is_proven && last.number.parse::<E164>().is_ok();
         desk.call = Some(ended_call(last));
-        // Others may talk on there, after a transfer for example.
+        // The call may continue without the agent, for example after a transfer.
         match state.calls.get(&last.call).filter(|call| !call.recorded) {
             Some(call) => {
                 finish(&mut desk, (&call.to, call.callback), &call.summary);
@@ -178,7 +178,7 @@ pub fn desk(state: &State, scope: &AccessScope, now: TimeMs, name: &str) -> Opti
     let spec = queue.and_then(|queue| site.queues.get(queue));
     desk.outcomes = outcomes(site, outcome_client(state, agent).as_ref(), spec);
     desk.script = spec.and_then(|spec| script(site, spec.guide.as_ref()?));
-    // The values of the call follow.
+    // `complete_desk` fills in the placeholders.
     desk.pop = spec.and_then(|spec| spec.pop.clone());
     let ended = last.and_then(|last| last.task.as_ref());
     let task = own.map_or(ended, |(call, _)| state.task_handled_by(call, &id, queue));
@@ -190,13 +190,13 @@ pub fn desk(state: &State, scope: &AccessScope, now: TimeMs, name: &str) -> Opti
     let home = site.agents.get(&agent.id);
     let home = home.and_then(|spec| spec.extension.as_ref());
     if home != agent.extension.as_ref() {
-        // An agent's token begins no calls at the phone of somebody else.
+        // An agent's token may place calls only from the agent's home extension.
         desk.can.retain(|word| !CALLS_OUT.contains(&word.as_str()));
     }
     Some((desk, rest))
 }
 
-/// Removes what the agent did for a previous client, or a predecessor under the same ID.
+/// Hides the agent's work for a previous client, and that of a predecessor under the same ID.
 fn hide_earlier_terms(state: &State, agent: &AgentRow, desk: &mut api::Desk, rest: &mut DeskLookups) {
     let (scope, name) = (&rest.scope, agent.id.as_str());
     for source in &mut rest.today.1 {
@@ -312,7 +312,7 @@ fn messages(agent: &AgentRow) -> Vec<api::DeskMessage> {
     message.collect()
 }
 
-/// The part of the state from which the agent's day is summed up.
+/// The state from which the agent's statistics for today are computed.
 fn today(state: &State, agent: &AgentRow, now: TimeMs) -> (IntervalSelection, [StatsSource; 2]) {
     let wanted = IntervalSelection {
         of: StatsGrouping::Agent,
@@ -330,25 +330,25 @@ fn today(state: &State, agent: &AgentRow, now: TimeMs) -> (IntervalSelection, [S
     )
 }
 
-/// The number outside with which a call connects somebody of the house.
+/// The external party's number, unless it is withheld.
 fn outside(site: &Site, call: &CallRow) -> Option<E164> {
     let caller = call.from.e164.filter(|_| !call.from.hidden);
     caller.or_else(|| directory::called_e164(site, &call.from, &call.to))
 }
 
-/// The same, if it is known whose number it is: customers are found by it.
+/// The external party's number if it is verified, and so may be used to look up customers.
 pub fn known_number(site: &Site, call: &CallRow) -> Option<E164> {
     outside(site, call).filter(|_| call.from.is_authenticated())
 }
 
-/// The same number of a live call with somebody who is no customer yet. An agent may write down who it is, unless a
-/// company's own system was asked: that says who its customers are.
+/// The verified number of a live call's party who is not yet a customer. The agent may create the customer, unless an
+/// external CRM was queried, which is then authoritative.
 pub fn unknown_caller(site: &Site, call: &CallRow) -> Option<E164> {
     let is_unknown = call.customer.is_none() && call.card.is_none() && !call.recorded;
     known_number(site, call).filter(|_| is_unknown)
 }
 
-/// The queue of the agent's call. A callback has no place there before the customer answers.
+/// The queue of the agent's call. A callback has no queue entry until the customer answers.
 fn queue_of<'r>(agent: &'r AgentRow, call: &'r CallRow) -> Option<&'r QueueName> {
     let serves = match &agent.activity {
         AgentActivity::Offered(own) | AgentActivity::Talking(own) => *own == call.id,
@@ -359,12 +359,12 @@ fn queue_of<'r>(agent: &'r AgentRow, call: &'r CallRow) -> Option<&'r QueueName>
     visit.or(agent.serving.as_ref().filter(|_| serves)).or_else(|| receiver?.queue.as_ref())
 }
 
-/// True if the agent calls, or calls back.
+/// True if the agent placed the call, including a callback.
 pub(super) fn is_outbound(call: &CallRow, own: &LegRow) -> bool {
     own.role == LegRole::Caller || call.is_originating() || call.is_connecting() || call.callback.is_some()
 }
 
-/// A number of the house as people read it, or else the number itself.
+/// An extension's display name, or else the number itself.
 pub fn party_label(site: &Site, number: &str) -> String {
     let spec = site.extensions.get(&Extension::from(number));
     let name = spec.and_then(|spec| spec.name.clone());
@@ -394,7 +394,7 @@ fn name_parties(shown: &mut api::DeskCall, (state, site): (&State, &Site), call:
     }
 }
 
-/// The name or else the number of the party at a leg; `None` if it hides them.
+/// The name or else the number of a leg's party; `None` if withheld.
 fn name_at(state: &State, call: &CallRow, leg: &LegRow) -> Option<String> {
     let end = state.endpoint_at(call, leg);
     let known = [end.name, end.number].into_iter();
@@ -455,7 +455,7 @@ fn live_call(site: &Site, (call, own): (&CallRow, &LegRow), queue: Option<&Queue
     }
 }
 
-/// The company for which a call is answered.
+/// The client on whose behalf a call is answered.
 pub(super) fn client(site: &Site, name: Option<&ClientName>) -> Option<api::DeskClient> {
     let name = name?;
     let title = &site.clients.get(name)?.title;
@@ -468,7 +468,7 @@ fn name_client(desk: &mut api::Desk, site: &Site, name: Option<&ClientName>) {
     }
 }
 
-/// Puts the agent's own note on the desk, those of others beside it, and the answer to the offer.
+/// Adds the agent's own note, other agents' notes and the response to the offer.
 fn take_notes(call: &mut api::DeskCall, summary: &WrapUpSummary, own: &AgentId) {
     let answer = summary.answer.as_ref();
     call.offer = answer.map(|answer| answer.result.as_str().to_owned());
@@ -478,7 +478,7 @@ fn take_notes(call: &mut api::DeskCall, summary: &WrapUpSummary, own: &AgentId) 
     call.secrets = secure_dtmf::capture_results(summary);
 }
 
-/// The notes about the talks of these agents, in the order in which they were begun.
+/// The notes of the selected agents, in creation order.
 fn notes(summary: &WrapUpSummary, is_wanted: impl Fn(Option<&AgentId>) -> bool) -> Vec<api::CallNote> {
     let without_writer = Some(&summary.note).filter(|note| !note.is_empty());
     let without_writer = without_writer.map(|text| api::CallNote { text: text.clone(), ..api::CallNote::default() });
@@ -493,7 +493,7 @@ fn notes(summary: &WrapUpSummary, is_wanted: impl Fn(Option<&AgentId>) -> bool) 
     without_writer.into_iter().chain(others).collect()
 }
 
-/// The call that is being wrapped up, as far as the agent's row has it. [`finish`] adds the rest.
+/// The call in wrap-up, from the agent's row. [`complete_ended_call`] adds the rest.
 fn ended_call(last: &LastTalk) -> api::DeskCall {
     let with = if last.name.is_empty() { &last.number } else { &last.name };
     api::DeskCall {
@@ -509,7 +509,7 @@ fn ended_call(last: &LastTalk) -> api::DeskCall {
     }
 }
 
-/// Adds to a call that is being wrapped up its dialled number, the callback that it was, and the notes.
+/// Adds the dialled number, the callback direction and the notes to a call in wrap-up.
 fn finish(desk: &mut api::Desk, (dialled, callback): (&str, Option<CallId>), summary: &WrapUpSummary) {
     let own = AgentId::from(desk.agent.as_str());
     if let Some(wrap_up) = &mut desk.wrap_up {
@@ -581,7 +581,7 @@ fn outcomes(site: &Site, client: Option<&ClientName>, queue: Option<&QueueSpec>)
     api::DeskOutcomes { forced: queue.is_some_and(|queue| queue.outcome == OutcomeRule::Forced), tree }
 }
 
-/// The commands that make sense now, by their types.
+/// The types of the commands that are currently available.
 fn can(
     site: &Site,
     agent: &AgentRow,
@@ -606,7 +606,7 @@ fn can(
     }
     if let Some((state, call, leg)) = own {
         can.extend(in_call(state, call, leg));
-        // The phone was chosen by somebody else, so it does not open its microphone.
+        // A supervisor chose this phone, so it must not be answered remotely, which opens its microphone.
         can.retain(|word| *word != "answer" || !agent.seated_by_other || call.is_preview());
     } else if agent.signed_in && agent.extension.is_some() {
         can.extend(CALLS_OUT);
@@ -622,19 +622,19 @@ fn can(
         can.push("note");
         can.extend((!desk.outcomes.tree.is_empty()).then_some("outcome"));
         can.push("end_talk");
-        // A customer may say it to any agent, also to one who calls for no campaign.
+        // A customer may opt out with any agent, not only in a campaign call.
         can.extend((!site.records.campaigns.is_empty()).then_some("opt_out"));
     }
     can.into_iter().map(str::to_owned).collect()
 }
 
-/// The commands that make sense in a live call.
+/// The commands available in a live call.
 fn in_call(state: &State, call: &CallRow, own: &LegRow) -> Vec<&'static str> {
     if call.is_preview() {
         return vec!["answer", "call_hangup"];
     }
     if own.answered_at.is_none() {
-        // The phone of an agent who calls may ring first, and not pick up by itself.
+        // Click-to-dial rings the agent's own phone first, which may not auto-answer.
         let rings = own.target.is_some() && !own.answers && !call.requests_auto_answer();
         let answer = rings.then_some("answer").into_iter();
         let calls = own.target.is_none() || call.is_originating();
@@ -642,7 +642,7 @@ fn in_call(state: &State, call: &CallRow, own: &LegRow) -> Vec<&'static str> {
     }
     let mut can = vec!["call_hangup"];
     if call.consulting_leg() == Some(own.id) {
-        // The phone may still dial the number.
+        // The phone may still be dialling the number.
         if !call.is_dialling_consult(own.id) {
             can.extend(["call_complete", "call_reconnect"]);
             can.extend(call.consult_peer(own.id).map(|_| "call_join"));
@@ -653,7 +653,7 @@ fn in_call(state: &State, call: &CallRow, own: &LegRow) -> Vec<&'static str> {
         can.extend(match (own.held, own.held_here) {
             (false, _) => Some("hold"),
             (true, true) => Some("resume"),
-            // The phone itself holds, and ends that.
+            // A hold that the phone initiated must be resumed on the phone.
             (true, false) => None,
         });
         can.push("call_join");
@@ -670,11 +670,11 @@ fn in_call(state: &State, call: &CallRow, own: &LegRow) -> Vec<&'static str> {
 pub fn retain_visible_queues(desk: &mut api::Desk, rest: &mut DeskLookups, sees: impl Fn(&str) -> bool) {
     desk.queues.retain(|queue| sees(&queue.name));
     desk.calls.retain(|call| call.queue.as_deref().is_some_and(&sees));
-    // Nothing says from which queue this one came. Cases have a list of their own.
+    // These have no queue to check against. Cases have their own list.
     (desk.last_caller, desk.unanswered) = (None, None);
     rest.has_cases = false;
     rest.reviewed.clear();
-    // Campaigns of other queues are among them, and their callers.
+    // Tasks include other queues' campaigns and their customers.
     desk.tasks = api::DeskTasks::default();
     rest.task = None;
     let queue = desk.call.as_ref().and_then(|call| call.queue.as_deref());
@@ -721,7 +721,7 @@ fn hide_names(desk: &mut api::Desk, site: &Site, mask: &Mask) {
         }
         current_customer::redact(&mut card.records);
         if !card.standing.unconfirmed.is_empty() {
-            // Nobody can ask whether something is still right without seeing it.
+            // An agent cannot confirm a value without seeing it.
             card.standing.unconfirmed.clear();
             let is_asked = !card.standing.missing.is_empty();
             let stays = |word: &str| word != "confirm" && (is_asked || word != "key_field");
@@ -740,8 +740,7 @@ fn hide_names(desk: &mut api::Desk, site: &Site, mask: &Mask) {
     }
 }
 
-/// Adds what stored rows say: the customer with the last contacts, the record of a call that is over, and
-/// the counts of the day.
+/// Adds the data from stored rows: the customer and recent contacts, the CDR of an ended call, and today's statistics.
 pub fn complete_desk(rows: &dyn RowsRead, desk: &mut api::Desk, rest: DeskLookups, mask: &Mask) {
     let record = rest.ended.and_then(|call| read_cdr(rows, call));
     if let Some(record) = &record {
@@ -814,8 +813,7 @@ fn read_today(
     }
 }
 
-/// Puts the offer on the card that stood there when the call came, and its script in the place of the queue's. That of a
-/// campaign stays.
+/// Shows the offer that applied when the call arrived. Its script replaces the queue's, but not a campaign's.
 fn take_offer(desk: &mut api::Desk, site: &Site, segment: Option<&str>) {
     let Some(card) = &mut desk.card else {
         return;
@@ -839,7 +837,7 @@ fn take_offer(desk: &mut api::Desk, site: &Site, segment: Option<&str>) {
     };
 }
 
-/// The company's own system in which the customer of the call on a desk may be.
+/// The external CRM that may hold the customer of the desk's call.
 fn own_crm<'s>(desk: &api::Desk, site: &'s Site) -> Option<&'s CrmName> {
     let call = desk.call.as_ref()?;
     let queue = call.queue.as_deref().map(QueueName::from);
@@ -849,8 +847,7 @@ fn own_crm<'s>(desk: &api::Desk, site: &'s Site) -> Option<&'s CrmName> {
     crm.map(|(name, _)| name)
 }
 
-/// Puts the values of the call into the address of the queue's page. The customer has the id of the company's own
-/// system.
+/// Expands the queue's screen pop URL with the call's values. `customer` is the id in the external CRM.
 fn fill_page(desk: &mut api::Desk, customer: Option<&str>, lead: Option<&Lead>, other: &str, mask: &Mask) {
     let (Some(address), Some(call)) = (&desk.pop, &desk.call) else {
         return;

@@ -1,4 +1,4 @@
-//! Live and past calls as an extension's phone has seen them: no customers, queues, notes or withheld numbers.
+//! Live and past calls from an extension's point of view: no customers, queues, notes or withheld numbers.
 
 use strowger_api::{DeskPastCall, PortalCall};
 use strowger_model::call::cdr::CdrRow;
@@ -18,7 +18,7 @@ pub(crate) fn live_call(state: &State, site: &Site, own: &ExtensionScope, call: 
     let number = match peer.or(call.caller().filter(|_| !is_caller)) {
         Some(peer) => {
             let party = state.party_at(call, peer);
-            // Where the callee has forwarded the call is private.
+            // The callee's forwarding target is private.
             let shown = match &peer.forwarded {
                 Some(forward) if forward.why != ForwardReason::Transfer => forward.by.to_string(),
                 Some(_) | None => party.number,
@@ -48,7 +48,7 @@ pub(crate) fn past_call(site: &Site, own: &ExtensionScope, cdr: &CdrRow) -> Opti
     if cdr.is_erased || !own.held_at(cdr.call.0) {
         return None;
     }
-    // An outside caller can present any number, so `from` alone proves nothing.
+    // An external caller can present any number, so `from` alone proves nothing.
     let is_placed = cdr.direction == Direction::Out && cdr.callback.is_none();
     let (kind, number, talk_ms) = if is_placed && cdr.from == own.number.as_str() {
         cdr.task.is_none().then_some(("out", Some(&cdr.to), cdr.talk_ms))?

@@ -1,4 +1,4 @@
-//! Secret digits for which agents ask in a talk: those of the site, and whether they were right.
+//! Secure DTMF capture on the desktop: the captures that an agent can request, and their results.
 
 use strowger_api as api;
 use strowger_model::call::{CallRow, LegRow};
@@ -23,8 +23,8 @@ fn title_of(site: &Site, name: &str) -> String {
     title.unwrap_or_else(|| name.to_owned())
 }
 
-/// Puts on a desk for which secret digits the agent can ask now. While the other party types, the agent can take the
-/// question back.
+/// Adds the secrets that the agent can request now. While the remote party is entering digits, the agent can cancel
+/// instead.
 pub(crate) fn add_to_desk(desk: &mut api::Desk, (state, site): (&State, &Site), own: Option<(&CallRow, &LegRow)>) {
     let Some((call, leg)) = own else {
         return;
@@ -39,7 +39,7 @@ pub(crate) fn add_to_desk(desk: &mut api::Desk, (state, site): (&State, &Site), 
                 ..api::SecureCaptureResult::default()
             });
             if typed.is_some() {
-                // The record has this question already, as one without a result.
+                // The summary already has this capture, without a result.
                 shown.secrets.pop();
             }
             shown.secrets.extend(typed);

@@ -1,5 +1,4 @@
-//! Extensions that have called an emergency service: somebody in the house should know, go there, and meet the
-//! helpers at the door.
+//! Alarms for extensions that have called emergency services, so that staff can attend and meet the responders.
 
 use strowger_model::limits::EMERGENCY_CALLED_BACK_MS;
 use strowger_model::security::usage::UsageRow;
@@ -9,7 +8,7 @@ use strowger_state::State;
 
 use super::operations::alarms::Finding;
 
-/// An alarm for each of them, as long as the service may call back.
+/// One alarm per extension, for the duration of the emergency callback window.
 pub(super) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
     let found = |row: &UsageRow| {
         let at = row.emergency_at?;

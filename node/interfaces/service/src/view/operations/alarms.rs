@@ -1,8 +1,7 @@
-//! Finds faults of the exchange in the committed state. Each finding names its cause, and
-//! findings with the same cause become one alarm.
+//! Derives findings from the committed state. Findings with the same cause are merged into one alarm.
 //!
-//! Pure functions, like the rest of [`crate::view`]. Faults that only this node knows (of its
-//! store, the cluster's leader) are added by the interface.
+//! Pure functions, like the rest of [`crate::view`]. The service layer adds the findings that only this node knows,
+//! such as those about its store or the leader.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -32,30 +31,30 @@ use crate::view::crm::{cases, erasures};
 use crate::view::security::limits as limits_of_calls;
 use crate::view::{count, emergency};
 
-/// A single fault.
+/// A single detected problem.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// Its code; each has a page.
+    /// The error code, which has a page in `strowger explain`.
     pub code: String,
-    /// Findings of one code and cause are one alarm.
+    /// Findings with the same code and cause form one alarm.
     pub cause: String,
-    /// The thing concerned: a node, an agent, a trunk.
+    /// The affected entity, such as a node, agent or trunk.
     pub about: String,
-    /// The same as people call it.
+    /// The entity's display name.
     pub name: String,
     pub severity: Severity,
-    /// A sentence that describes the fault.
+    /// A one-sentence description.
     pub what: String,
-    /// The same for a client company, if the sentence names agents: it does not see all who serve it.
+    /// Replaces `what` for clients if it names agents, since a client cannot see all the agents who serve it.
     pub to_clients: Option<String>,
     pub next: String,
-    /// Since when it exists, if the state knows that.
+    /// When the problem started, if the state records that.
     pub since: Option<TimeMs>,
     pub acknowledged_by: Option<String>,
 }
 
 impl Finding {
-    /// A critical finding that is a cause of its own, unless changed by the methods below.
+    /// A critical finding whose cause is the entity itself. The builder methods override either.
     pub fn new(code: &str, about: impl ToString, what: String, next: &str) -> Self {
         let about = about.to_string();
         Self {
@@ -82,26 +81,26 @@ impl Finding {
         self
     }
 
-    /// Names an agent as people do.
+    /// Sets the display name.
     fn of(mut self, name: String) -> Self {
         self.name = name;
         self
     }
 
-    /// Names no agent whom a client company may not know.
+    /// Removes agent names, which a client may not see.
     pub fn redact_for_client(&mut self) {
         if let Some(what) = self.to_clients.take() {
             self.what = what;
         }
     }
 
-    /// Joins all findings of this code in one alarm.
+    /// Merges all findings of this code into one alarm.
     fn together(mut self) -> Self {
         self.cause.clear();
         self
     }
 
-    /// A condition that a node has reported. Calls without sound are one alarm, so that they do not hide the
+    /// Converts an alarm that a node has reported. One-way audio alarms are merged, so that they do not crowd out the
     /// others.
     pub fn from_node_alarm(node: impl ToString, one: &NodeAlarm) -> Self {
         let node = node.to_string();
@@ -110,8 +109,8 @@ impl Finding {
             let finding = Self::new(&one.code, &one.key, what, &one.next);
             return finding.warning().since(one.since).together();
         }
-        // The cause may lie in the disk or the network of the node. What concerns the whole exchange is told by the
-        // node that leads, whichever that is.
+        // Prefix the node, since the cause may be its disk or network. Cluster-wide alarms come from whichever node is
+        // the leader, so they have no prefix.
         let what = match one.code.as_str() {
             code::ADDRESS_SILENT | code::CAMPAIGN_IDLE | code::NO_SOUND | code::PHONES_GONE => one.what.clone(),
             _ => format!("{node}: {}", one.what),
@@ -126,7 +125,7 @@ impl Finding {
     }
 }
 
-/// True for conditions about a thing of the site, or about all phones or talks, whichever node looks after it.
+/// True for alarms about a site object, or about all phones or calls, regardless of which node raises them.
 fn is_of_site(condition: &str) -> bool {
     matches!(
         condition,
@@ -143,7 +142,7 @@ fn is_of_site(condition: &str) -> bool {
     )
 }
 
-/// All faults that the committed state shows.
+/// All findings in the committed state.
 pub fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
     let mut found = nodes(state);
     found.extend(crate::view::cluster::clock::finding(state));
@@ -173,7 +172,7 @@ pub fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
     found
 }
 
-/// Extensions whose calls over trunks look as if their password was stolen.
+/// Extensions whose trunk calls suggest toll fraud with a stolen password.
 fn extensions(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
     for row in state.usage.values() {
         let Some((unusual, _)) = row.unusual.filter(|(_, until)| *until > now) else {
@@ -212,14 +211,14 @@ fn nodes(state: &State) -> Vec<Finding> {
 
 fn down(state: &State, node: &NodeRow, spare: usize) -> Finding {
     let id = node.id;
-    // An address that this node could have and nobody has now went down with it.
+    // An unheld address for which this node is eligible was lost with it.
     let left = state.addresses.values();
     let left = left.filter(|row| row.holder.is_none() && !row.barred.contains_key(&id));
     let left: Vec<String> = left.map(|row| row.address.to_string()).collect();
     let is_served = |address: &IpAddr| state.is_address_reachable(*address);
     let mut what = format!("{id} is down");
     if spare == 0 {
-        // The end of a long line is cut off on a small screen.
+        // First, because a small screen truncates long lines.
         what.push_str("; one more node failure will lose quorum");
     }
     if !left.is_empty() {
@@ -246,7 +245,7 @@ fn trunks(state: &State, found: &mut Vec<Finding>) {
                 found.push(Finding::new(code::TRUNK_FULL, name, what, next));
             }
             if state.trunks.get(&key).is_some_and(|row| row.is_off) {
-                // Whether its destinations answer matters when it is used again.
+                // Its destinations' reachability matters only once it is re-enabled.
                 let what = format!("trunk {name} is disabled for outbound calls");
                 let next = format!("after maintenance, run `strowger trunk on {name}`");
                 found.push(Finding::new(code::TRUNK_DOWN, name, what, &next).warning());
@@ -257,7 +256,7 @@ fn trunks(state: &State, found: &mut Vec<Finding>) {
     }
 }
 
-/// Carriers that have not let us register for some time.
+/// Trunks whose registration has been failing for some time.
 fn registrations(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
     for row in state.trunks.values() {
         let known = row.registration.as_ref();
@@ -305,11 +304,11 @@ fn unreachable(state: &State, key: &(TenantId, TrunkName), spec: &TrunkSpec) -> 
 /// The number of agents of a queue in each state.
 #[derive(Default)]
 struct Staff {
-    /// Ready, whether or not they may serve the callers who wait.
+    /// Ready agents, whether or not they are eligible for the waiting callers.
     ready: u64,
     busy: u64,
     paused: u64,
-    /// The first of them by name, each with the reason and the time that the pause has lasted.
+    /// The first few paused agents: the name, and the pause reason with its duration.
     pauses: Vec<(String, String)>,
     no_phone: u64,
 }
@@ -365,7 +364,7 @@ fn queues(state: &State, now: TimeMs, called: &AgentLabels<'_>, found: &mut Vec<
     }
 }
 
-/// The words for paused agents, before their reasons.
+/// The label for paused agents, which precedes their reasons.
 const PAUSED: &str = "not ready";
 
 fn starved(queue: &QueueName, waiting: u64, longest: u64, staff: &Staff) -> Finding {
@@ -399,10 +398,10 @@ fn starved(queue: &QueueName, waiting: u64, longest: u64, staff: &Staff) -> Find
     if staff.busy == 0 { finding } else { finding.warning() }
 }
 
-/// The beginning of the alarm that a customer with priority waits too long. The interface puts the name there.
+/// The prefix of the VIP wait alarm. The service layer inserts the customer's name.
 pub const VIP: &str = "VIP has waited";
 
-/// Customers with priority who wait longer than their tier aims at, or else the queue, in one alarm for each queue.
+/// Priority callers who have waited longer than their tier's target, or else the queue's. One alarm per queue.
 fn preferred_callers(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
     for (tenant, row) in &state.sites {
         for (queue, spec) in &row.site.queues {
@@ -425,7 +424,7 @@ fn preferred_callers(state: &State, now: TimeMs, found: &mut Vec<Finding>) {
     }
 }
 
-/// An agent at the beginning of a sentence, which says of an id alone that it is one.
+/// An agent as the subject of a sentence; a bare id is prefixed with "agent".
 fn subject(name: &str, agent: &AgentRow) -> String {
     match name == agent.id.as_str() {
         true => format!("agent {name}"),
@@ -455,7 +454,7 @@ fn agents(state: &State, called: &AgentLabels<'_>, found: &mut Vec<Finding>) {
     }
 }
 
-/// Agents who hold a caller for longer than the queue allows.
+/// Agents who have kept a caller on hold for longer than the queue allows.
 fn holds(state: &State, now: TimeMs, called: &AgentLabels<'_>, found: &mut Vec<Finding>) {
     for call in state.calls.values() {
         let Some((agent, since)) = state.overdue_hold(call, now) else {
@@ -472,7 +471,7 @@ fn holds(state: &State, now: TimeMs, called: &AgentLabels<'_>, found: &mut Vec<F
     }
 }
 
-/// Agents who call for a supervisor, and those who chose no outcome in time for the last talk.
+/// Agents who have requested help, or did not select an outcome for their last call in time.
 fn workplaces(state: &State, called: &AgentLabels<'_>, found: &mut Vec<Finding>) {
     for agent in state.agents.values().filter(|agent| agent.signed_in) {
         let (id, name) = (&agent.id, || called.name(agent));
@@ -502,18 +501,18 @@ fn workplaces(state: &State, called: &AgentLabels<'_>, found: &mut Vec<Finding>)
     }
 }
 
-/// Removes the agent's own words, which may name a customer, from the text of a help alarm.
+/// Removes the agent's message, which may name a customer, from the text of a help alarm.
 pub fn strip_help_text(what: &mut String) {
     let start = what.find(" requests help");
     let end = start.and_then(|at| Some(at + what[at..].find(": ")?));
     what.truncate(end.unwrap_or(what.len()));
 }
 
-/// The place of an alarm among the others: what hurts callers most comes first.
+/// An alarm's sort rank, by impact on callers; lowest first.
 fn rank(alarm: &str, severity: Severity) -> u8 {
     match (alarm, severity) {
         (code::EMERGENCY_CALL, _) => 0,
-        // Nobody can call, or nobody will after the next fault.
+        // An outage, or one failure away from it.
         (
             code::NO_QUORUM
             | code::NODE_DOWN
@@ -542,8 +541,8 @@ fn rank(alarm: &str, severity: Severity) -> u8 {
     }
 }
 
-/// Makes one alarm for each cause, the worst first. If the state has no time for a cause,
-/// `first_seen` says since when it is known.
+/// Builds one alarm per cause, most severe first. `first_seen` supplies the start time of causes that have none in the
+/// state.
 pub fn alarms(findings: Vec<Finding>, first_seen: impl Fn(&str, &str) -> TimeMs) -> Vec<api::Alarm> {
     let mut codes: BTreeMap<String, BTreeMap<String, Vec<Finding>>> = BTreeMap::new();
     for one in findings {
@@ -553,7 +552,7 @@ pub fn alarms(findings: Vec<Finding>, first_seen: impl Fn(&str, &str) -> TimeMs)
     let mut alarms = Vec::new();
     for (code, causes) in codes {
         let since = |one: &Finding| one.since.unwrap_or_else(|| first_seen(&code, &one.cause));
-        // If one code has many causes, they probably have a common one that nothing here can name.
+        // Many causes under one code probably share a root cause that cannot be identified here.
         if causes.len() > limits::CAUSES_OF_CODE_MAX {
             let all = causes.into_values().flatten().collect();
             alarms.push(alarm(all, &since));
@@ -568,8 +567,7 @@ pub fn alarms(findings: Vec<Finding>, first_seen: impl Fn(&str, &str) -> TimeMs)
     alarms.into_iter().map(|(.., alarm)| alarm).collect()
 }
 
-/// One alarm for findings with the same cause. There is at least one; the worst of them gives
-/// the text.
+/// Merges a non-empty group of findings into one alarm, with the text of the most severe.
 fn alarm(mut same: Vec<Finding>, since: &impl Fn(&Finding) -> TimeMs) -> (Severity, TimeMs, api::Alarm) {
     same.sort_by_key(|one| (Reverse(one.severity), since(one)));
     let began = same.iter().map(since).min().unwrap_or_default();
@@ -587,7 +585,7 @@ fn alarm(mut same: Vec<Finding>, since: &impl Fn(&Finding) -> TimeMs) -> (Severi
         return (Severity::Warning, began, api::Alarm::default());
     };
     let mut what = worst.what;
-    // People do not know calls by their ids.
+    // Call ids mean nothing to users, so calls are counted rather than listed.
     let calls = match &*worst.code {
         code::ONE_WAY => Some("calls have one-way audio"),
         code::VIP_WAITS => Some("VIPs are waiting too long"),

@@ -1,7 +1,7 @@
-//! The age of the newest backup, and nodes through which none could be taken.
+//! Alarms for overdue and failed backups.
 //!
-//! Every node takes one a day, and each is one of the whole exchange. So the newest counts, and a single one that
-//! failed is told only because the machine may need a hand.
+//! Every node takes a daily backup of the whole cluster, so only the newest counts. A single failure is reported only
+//! because that host may need attention.
 
 use strowger_model::cluster::address::NodeRow;
 use strowger_model::limits::DAY_MS;
@@ -11,9 +11,9 @@ use strowger_state::State;
 
 use super::alarms::Finding;
 
-/// A backup is expected at least this often, ms. Daily ones may come some hours apart from a day.
+/// Maximum age of the newest backup, ms. Daily backups may drift by a few hours.
 const EXPECTED_MS: u64 = 2 * DAY_MS;
-/// The command that takes one, and the place to look why there is none.
+/// How to take a backup, and where to look for the cause.
 const NEXT: &str = "run `strowgerd backup --to DIR` on a node. The strowger-backup timer runs a daily backup: check \
  it with `systemctl status strowger-backup.timer`, and look for errors with `journalctl -u \
  strowger-backup`";
@@ -28,7 +28,7 @@ pub(crate) fn newest(state: &State) -> Option<TimeMs> {
 pub(crate) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
     let up = || state.nodes.values().filter(|node| node.up);
     let mut found: Vec<Finding> = up().filter_map(failed).collect();
-    // An exchange that has never had one may be new.
+    // A cluster without a backup may be new, so count from the longest node uptime.
     let newest = newest(state);
     let since = newest.or_else(|| up().map(|node| node.since).min());
     if let Some(since) = since.filter(|since| now.since(*since) > EXPECTED_MS) {
@@ -60,7 +60,7 @@ mod tests {
 
     use super::*;
 
-    /// Two nodes that are up since the time zero, with these backups.
+    /// The alarm texts after `days`, for two nodes with these backups that have been up since time 0.
     fn found(backups: [BackupStatus; 2], days: u64) -> Vec<String> {
         let mut state = State::default();
         for (number, backups) in (1..).zip(backups) {

@@ -1,4 +1,4 @@
-//! Jobs and dead letters as the API shows them, and their alarms.
+//! API views of jobs and dead letters, and their alarms.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,8 @@ use strowger_state::State;
 use super::alarms::Finding;
 use crate::operations::job_inventory::{JobEntry, queue_of};
 
-/// Begins the remedy of a queue's alarm while its breaker is open, which is how other nodes know.
+/// Prefixes the remedy of a queue's alarm while its circuit breaker is open, which is how other nodes detect that
+/// state.
 pub const PAUSED: &str = "delivery is paused; ";
 
 pub fn alarm_code(kind: JobKind) -> &'static str {
@@ -74,7 +75,7 @@ pub fn queue(state: &State, id: &QueueId) -> api::JobQueue {
     }
 }
 
-/// Since when each queue has had dead letters, and how many.
+/// Each queue's dead letters: the time of the first, and the count.
 pub fn dead_letter_counts(state: &State) -> BTreeMap<QueueId, (TimeMs, u64)> {
     let summaries = state.job_queues.values().filter(|row| row.dead_letters > 0);
     let mut counts: BTreeMap<_, _> = summaries.map(|row| (row.id.clone(), (row.since, row.dead_letters))).collect();

@@ -1,4 +1,4 @@
-//! Outbound work that is held after a restore, as the API shows it, and its alarm.
+//! The API view and alarm for outbound work that is held after a restore.
 
 use strowger_api as api;
 use strowger_model::operations::restore_hold::HeldWork;
@@ -7,7 +7,7 @@ use strowger_state::State;
 
 use super::alarms::Finding;
 
-/// Items that the alarm names.
+/// Maximum number of items listed in the alarm.
 const NAMED: usize = 5;
 
 pub fn restore_hold(state: &State, work: &HeldWork) -> api::RestoreHold {

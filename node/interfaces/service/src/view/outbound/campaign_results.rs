@@ -46,7 +46,7 @@ pub fn response(task: &Task) -> api::TaskResponse {
 fn variants(content: &ContentSpec, counts: &ResponseCounts) -> Vec<api::VariantResult> {
     let funnel = |name: &str| counts.variants.get(name).copied().unwrap_or_default();
     let control = content.variants.first().map(|first| funnel(&first.name)).unwrap_or_default();
-    // Bonferroni: the comparisons with the control share the 5 %.
+    // Bonferroni correction: the 5 % significance level is split across the comparisons with the control.
     let z = match content.variants.len() {
         ..=2 => Z_95,
         3 => 2.241_403,

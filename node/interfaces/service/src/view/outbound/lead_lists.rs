@@ -63,11 +63,11 @@ pub(super) fn lead(row: &Lead) -> Option<api::TaskLead> {
     })
 }
 
-/// A campaign's waiting tasks that not everybody can take now.
+/// A campaign's waiting tasks that cannot be dialled now: those in inactive lists, and those scheduled for later.
 pub(super) struct HeldTasks {
     /// The lists that are paused or have ended.
     pub(super) lists: Vec<LeadList>,
-    /// Up to [`TASKS_LATER`] other tasks that are scheduled for later.
+    /// Up to [`FUTURE_TASKS_SCAN_MAX`] other tasks that are scheduled for later.
     pub(super) later: Vec<TaskId>,
 }
 

@@ -1,4 +1,4 @@
-//! Why nobody calls for a campaign although customers may be called.
+//! Why a campaign that is allowed to dial is placing no calls.
 
 use strowger_model::acd::agent::AgentState;
 use strowger_model::ids::CampaignName;
@@ -10,13 +10,13 @@ named_enum! {
     /// The reason why no agent can take a task now, ordered from the slowest to the quickest to clear.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
     pub enum StallReason {
-        /// No agent is at work who could call.
+        /// No eligible agent is signed in with a phone.
         NobodyAtWork = "nobody_at_work",
-        /// Those at work are on pause.
+        /// All signed-in agents are paused.
         OnPause = "on_pause",
-        /// Those at work ring, talk or are in wrap-up.
+        /// The signed-in agents are ringing, talking or in wrap-up.
         Busy = "busy",
-        /// Callers wait for those who are free, or blending keeps them for inbound calls.
+        /// The free agents have inbound callers waiting, or blending reserves them for inbound calls.
         CallersWait = "callers_wait",
     }
 }
@@ -53,7 +53,7 @@ pub fn stall_reason(state: &State, site: &Site, (name, spec): (&CampaignName, &C
             AgentState::Offered | AgentState::Talking | AgentState::Held | AgentState::WrapUp => StallReason::Busy,
             AgentState::Paused => StallReason::OnPause,
         };
-        // The one that passes soonest is told.
+        // Report the reason that will clear soonest.
         why = why.max(found);
     }
     Some(why)

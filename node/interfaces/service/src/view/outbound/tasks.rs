@@ -1,4 +1,4 @@
-//! Campaigns, their tasks, and opt-outs as the interface shows them.
+//! API views of campaigns, their tasks and opt-outs.
 
 use strowger_api as api;
 use strowger_model::crm::customer::read_customer;
@@ -76,7 +76,7 @@ pub fn campaign(state: &State, site: &Site, (name, spec): (&CampaignName, &Campa
     }
 }
 
-/// Takes the tasks whose time is still to come out of those that are due.
+/// Moves future tasks from the `due` count to `scheduled`.
 pub fn exclude_future_tasks(rows: &dyn RowsRead, (tenant, now): (&TenantId, TimeMs), campaign: &mut api::Campaign) {
     if campaign.due == 0 {
         return;
@@ -84,14 +84,14 @@ pub fn exclude_future_tasks(rows: &dyn RowsRead, (tenant, now): (&TenantId, Time
     let held = HeldTasks::read(rows, tenant, &campaign.name, now);
     let waiting = held.later.iter().filter_map(|id| read_task(rows, tenant, *id));
     let paused: u64 = held.lists.iter().map(|list| list.counts.tasks.due).sum();
-    // One that an agent has promised is open to all an hour later.
+    // A callback that an agent has promised opens to all agents an hour later.
     let is_later = |task: &Task| task.state == TaskState::Due && task.due > now;
-    // The figures may be older than the rows.
+    // The counters may be older than the rows.
     campaign.later = (paused + count(waiting.filter(is_later).count())).min(campaign.due);
     campaign.due -= campaign.later;
 }
 
-/// When the hours of a campaign open or close next.
+/// When a campaign's calling hours next open or close.
 fn hours_change(state: &State, site: &Site, spec: &CampaignSpec) -> Option<api::Timestamp> {
     let hours = (site.tenant.clone(), spec.hours.clone());
     let change = state.hours.get(&hours)?.next_change(state.meta.now);
@@ -118,7 +118,7 @@ pub fn candidate(found: &Candidate) -> api::CampaignPerson {
     }
 }
 
-/// A task with the name of its customer, without the recordings of its calls.
+/// A task with its customer's name, but without the recordings of its calls.
 pub fn named_task(rows: &dyn RowsRead, tenant: &TenantId, row: &Task) -> api::Task {
     let customer = row.customer.as_ref();
     let customer = customer.and_then(|id| read_customer(rows, tenant, id));
@@ -129,7 +129,7 @@ pub fn named_task(rows: &dyn RowsRead, tenant: &TenantId, row: &Task) -> api::Ta
     }
 }
 
-/// The same without the name.
+/// A task without its customer's name.
 pub fn task(row: &Task) -> api::Task {
     api::Task {
         id: row.id.into(),
@@ -178,7 +178,7 @@ fn attempt(row: &Attempt) -> api::TaskAttempt {
     }
 }
 
-/// A number that nobody may dial for campaigns.
+/// A DNC list entry.
 pub fn opt_out(row: &OptOut) -> api::OptOut {
     api::OptOut {
         client: row.client.as_ref().map(ToString::to_string),
@@ -190,8 +190,8 @@ pub fn opt_out(row: &OptOut) -> api::OptOut {
     }
 }
 
-/// Puts the campaigns of an agent on the desk, with the one for which the agent calls now: its script and its rule
-/// for outcomes hold then.
+/// Adds the agent's campaigns and current task to the desk. The task's campaign then determines the script and the
+/// outcome rule.
 pub(crate) fn add_to_desk(
     desk: &mut api::Desk,
     (state, site): (&State, &Site),
@@ -248,7 +248,7 @@ fn add_machine_outcome(outcomes: &mut api::DeskOutcomes) {
     }
 }
 
-/// Adds to the task on a desk what its row says.
+/// Completes the desk's task from its stored row.
 pub(crate) fn complete_desk(rows: &dyn RowsRead, desk: &mut api::Desk, site: &Site, id: TaskId) {
     let (Some(shown), Some(row)) = (&mut desk.tasks.task, read_task(rows, &site.tenant, id)) else {
         return;
@@ -263,8 +263,8 @@ pub(crate) fn complete_desk(rows: &dyn RowsRead, desk: &mut api::Desk, site: &Si
     (shown.why, shown.consent) = (row.why, row.consent);
 }
 
-/// Leaves those tasks out of the campaigns on a desk that the agent cannot take yet: their time is still to come, or
-/// another agent has promised the call.
+/// Subtracts the tasks that the agent cannot take yet from the desk's campaigns: future ones, and callbacks promised by
+/// another agent.
 pub(crate) fn exclude_unavailable_tasks(rows: &dyn RowsRead, desk: &mut api::Desk, (tenant, now): (&TenantId, TimeMs)) {
     if desk.tasks.campaigns.is_empty() {
         return;
@@ -294,7 +294,7 @@ mod tests {
 
     use super::*;
 
-    /// Two tasks of a campaign: one can be called since 5, and another one was promised by amy for then.
+    /// Two tasks of a campaign, both due at time 5. The second is a callback promised by amy.
     struct TwoTasks;
 
     impl RowsRead for TwoTasks {

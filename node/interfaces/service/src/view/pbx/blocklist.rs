@@ -1,4 +1,4 @@
-//! Blocklist entries as the API shows them.
+//! API view of blocklist entries.
 
 use strowger_api as api;
 use strowger_model::pbx::blocklist::BlockRow;

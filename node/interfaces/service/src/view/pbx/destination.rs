@@ -1,4 +1,4 @@
-//! The stay of a caller where a number leads, in words: the wait in a queue, the phones of a ring group.
+//! Describes a caller's treatment at a destination, such as the wait in a queue or the phones of a ring group.
 
 use strowger_model::acd::agent::AgentRow;
 use strowger_model::ids::{GroupName, QueueName};
@@ -7,7 +7,7 @@ use strowger_model::site::{RingOrder, Site, Target, Treatment};
 use strowger_site::range;
 use strowger_state::State;
 
-/// The fate of a caller who comes there now; `None` for a place that its name explains.
+/// What would happen to a caller who arrived now; `None` if the destination is self-explanatory.
 pub(crate) fn describe_treatment(state: &State, site: &Site, to: &Destination) -> Option<String> {
     match to {
         Destination::Queue { queue, music, .. } => Some(waits(state, site, queue, music.is_some())),
@@ -28,7 +28,7 @@ pub(crate) fn describe_treatment(state: &State, site: &Site, to: &Destination) -
     }
 }
 
-/// The caller goes on to this place, which may be an extension without a phone.
+/// Describes routing to a target, and notes an unavailable extension.
 fn goes_on(state: &State, site: &Site, target: &Target) -> String {
     let nobody = match target {
         Target::Extension(extension) => {
@@ -78,7 +78,7 @@ fn waits(state: &State, site: &Site, queue: &QueueName, has_music: bool) -> Stri
     words
 }
 
-/// The ways on which a caller may leave a queue before an agent answers.
+/// The ways in which a caller can leave a queue before an agent answers.
 fn ways_out(state: &State, site: &Site, treatment: &Treatment) -> Vec<String> {
     let mut ways = Vec::new();
     if let Some((ms, target)) = &treatment.max_wait {

@@ -1,4 +1,4 @@
-//! Opening hours as the interface shows them.
+//! API views of business hours.
 
 use jiff::civil::Date;
 use strowger_api as api;
@@ -8,7 +8,7 @@ use strowger_model::time::TimeMs;
 use strowger_site::hours::format_spans;
 use strowger_state::State;
 
-/// Opening hours of every site.
+/// The business hours of every site.
 pub fn hours(state: &State, now: TimeMs) -> Vec<api::Hours> {
     let known = state.hours.iter().filter_map(|((tenant, name), row)| {
         let site = state.site(tenant)?;
@@ -31,7 +31,7 @@ pub fn hours(state: &State, now: TimeMs) -> Vec<api::Hours> {
     known.collect()
 }
 
-/// Opening hours on a day of their zone, as the site file has them.
+/// The configured business hours on one day, in their own time zone.
 pub fn hours_day(name: &str, spec: &HoursSpec, date: Date) -> api::HoursDay {
     let (spans, holiday) = spans_of(spec, date);
     let times = open_times_on(spec, date).into_iter();

@@ -60,7 +60,7 @@ pub fn extensions(state: &State) -> Vec<api::ExtensionInfo> {
                     .map(|row| follow_me(&row.follow_me)),
                 no_answer_ms: unanswered.map(|row| row.no_answer_ms),
                 do_not_disturb: forwarding.is_some_and(|row| row.do_not_disturb),
-                // Events tell that, not the state.
+                // This comes from events, not from the state.
                 refused: None,
                 extension: extension.to_string(),
                 name: spec.name.clone(),

@@ -1,4 +1,4 @@
-//! The way that a call would take: asked of the function that decides about real calls.
+//! Route dry runs, using the same routing function as real calls.
 
 use strowger_api as api;
 use strowger_dialplan::business_hours::open_times;
@@ -22,20 +22,20 @@ use crate::view::acd::outages;
 use crate::view::count;
 use crate::view::security::limits;
 
-/// The opening hours of a site at a time, past or to come.
+/// A site's business hours at a past or future time.
 pub struct HoursAt {
     at: TimeMs,
-    /// When they are open around that time.
+    /// The open intervals around that time.
     times: Vec<OpenTimes>,
 }
 
 impl HoursAt {
-    /// The hours at this time. Takes some time with a large site.
+    /// Computes the hours at this time. Slow for a large site.
     pub fn new(site: &Site, at: TimeMs) -> Self {
         Self { at, times: open_times(site, at) }
     }
 
-    /// True if these hours are open then, also by hand.
+    /// True if these hours are open at that time, taking manual overrides into account.
     pub fn is_open(&self, state: &State, site: &Site, hours: &HoursName) -> bool {
         let row = state.hours.get(&(site.tenant.clone(), hours.clone()));
         let by_hand = row.and_then(|row| row.active_override(self.at));
@@ -53,7 +53,7 @@ pub struct RouteDryRun {
 }
 
 impl RouteDryRun {
-    /// A call from `from` to `to` that begins at this time. Takes some time with a large site.
+    /// A call from `from` to `to` that starts at this time. Slow for a large site.
     pub fn new(site: &Site, from: &str, to: &str, at: TimeMs) -> Self {
         let dialled = Subscriber::without_context(to.to_owned());
         let (caller, directory) = (caller(site, from), Directory::from_site(site));
@@ -65,7 +65,7 @@ impl RouteDryRun {
         Self { from: caller, nobody: why_nobody(site, from), to, hours: HoursAt::new(site, at) }
     }
 
-    /// The way that the call would take.
+    /// Computes the route that the call would take.
     pub fn evaluate(&self, state: &State, site: &Site) -> api::RouteTest {
         let (from, to) = (&self.from, &self.to);
         if let Some(why) = &self.nobody {
@@ -127,7 +127,7 @@ fn why_nobody(site: &Site, from: &str) -> Option<String> {
     let there =
         |names: Option<String>| names.map_or("none configured".to_owned(), |names| format!("available: {names}"));
     let trunk = from.rsplit_once('@').map(|(_, trunk)| trunk);
-    // Behind the @ of a SIP address stands a domain.
+    // In a SIP address, the part after the @ is a domain rather than a trunk.
     let trunk = trunk.filter(|trunk| !trunk.contains('.') && !is_extension(site, from));
     if let Some(trunk) = trunk.filter(|trunk| !site.trunks.contains_key(&TrunkName::from(*trunk))) {
         let there = there(range::summarize(site.trunks.keys().map(TrunkName::as_str)));
@@ -143,8 +143,8 @@ fn is_extension(site: &Site, from: &str) -> bool {
     site.extensions.contains_key(&Extension::from(from))
 }
 
-/// True for the number of a caller that can only be an extension and is none. Callers outside have more
-/// digits, a prefix, or a trunk behind their number.
+/// True for a caller number that can only be an extension, but is not one. External callers have more digits, a prefix
+/// or an `@TRUNK` suffix.
 fn is_nobody(site: &Site, from: &str) -> bool {
     let trunk = from.rsplit_once('@').map(|(_, trunk)| TrunkName::from(trunk));
     let is_named = trunk.is_some_and(|trunk| site.trunks.contains_key(&trunk));
@@ -157,13 +157,13 @@ fn is_nobody(site: &Site, from: &str) -> bool {
     };
     let mut extensions = site.extensions.keys().map(Extension::as_str);
     let is_like_extension = extensions.any(|one| one.len() == digits.len());
-    // The 1 before area codes of North America also begins many extensions.
+    // The NANP prefix 1 also starts many extensions.
     let is_short = digits.len() < DIGITS_MIN && !digits.starts_with(['+', '0']);
     is_short && (is_like_extension || numbering::e164(&site.numbering, &digits).is_none())
 }
 
-/// The caller with this number: an extension, or somebody outside who calls over a trunk if there is
-/// one. `NUMBER@TRUNK` says over which.
+/// The caller with this number: an extension, or an external caller on the first trunk, if any. `NUMBER@TRUNK` selects
+/// the trunk.
 fn caller(site: &Site, from: &str) -> Caller {
     let extension = Extension::from(from);
     if site.extensions.contains_key(&extension) {
@@ -199,7 +199,7 @@ fn leads_to(destination: &Destination) -> String {
     }
 }
 
-/// The parts of the site that decide about a number, in order.
+/// The site file sections that route a number, in order.
 fn rule(state: &State, site: &Site, (from, to): (&Caller, &str), destination: &Destination) -> Option<String> {
     match destination {
         Destination::Code(FeatureCode::Page(number), _) => {
@@ -246,13 +246,13 @@ fn rule(state: &State, site: &Site, (from, to): (&Caller, &str), destination: &D
     (!rules.is_empty()).then(|| rules.join(", then "))
 }
 
-/// True for a number as `numbers` of a ring group makes it, and not a section of its own.
+/// True for a number generated from a ring group's `numbers`, as opposed to its own `[[number]]` section.
 fn is_of_group(spec: &NumberSpec) -> bool {
     let is_plain = spec.greeting.is_none() && spec.hours.is_none() && spec.record.is_none();
     matches!(spec.target, Target::Group(_)) && is_plain && !spec.public
 }
 
-/// True if something of the site has this number, or a route takes it.
+/// True if the site defines this number, or an outbound route matches it.
 fn has(site: &Site, to: &str) -> bool {
     site.extensions.contains_key(&Extension::from(to))
         || site.numbers.contains_key(to)
@@ -274,11 +274,10 @@ fn route_of(site: &Site, from: &Caller, to: &str) -> Option<String> {
     Some(format!("[[route]] {}", parts.join(", ")))
 }
 
-/// The state of a trunk that somebody has taken out of use.
+/// The state label of a disabled trunk.
 const OFF: &str = "off";
 
-/// The trunks that are tried, as the site orders them. An emergency call tries those of its route
-/// first, and then all others.
+/// The trunks to try, in site order. An emergency call tries its route's trunks first, then all others.
 fn trunks(state: &State, site: &Site, from: &Caller, dialled: &str, destination: &Destination) -> Vec<api::RouteTrunk> {
     let (to, number, back) = match destination {
         Destination::Trunk { to: way, number } => (way.as_str(), number, hairpin_trunk(from, dialled, way)),
@@ -308,7 +307,7 @@ fn trunks(state: &State, site: &Site, from: &Caller, dialled: &str, destination:
     let shown = |spec: &TrunkSpec| {
         if is_foreign && spec.caller_id.rewrites_numbers() { dialled } else { from.number.as_str() }
     };
-    // Emergency calls take every trunk.
+    // Emergency calls also use disabled trunks.
     let is_usual = matches!(destination, Destination::Trunk { .. });
     let emergency_id = from.extension.as_ref().filter(|_| !is_usual).and_then(|own| site.emergency_caller_id(own));
     let known = all.iter().filter_map(|choice| {

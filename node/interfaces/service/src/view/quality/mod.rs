@@ -1,4 +1,4 @@
-//! Quality reviews as the API shows them.
+//! API views of quality reviews.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use strowger_model::training::TrainingRow;
 use super::acd::agent_name;
 use crate::security::access_scope::AccessScope;
 
-/// The highest count of unread reviews on the desktop, which is read after every event.
+/// Caps the desktop's count of unread reviews, which is recomputed after every event.
 const UNREAD_MAX: usize = 99;
 
 /// A scorecard, with names in place of missing titles.
@@ -64,7 +64,7 @@ pub fn summary(site: &Site, row: &ReviewRow) -> api::ReviewSummary {
     }
 }
 
-/// A whole review, with nothing hidden.
+/// A complete review, unredacted.
 pub fn detail(site: &Site, row: &ReviewRow) -> api::ReviewDetail {
     let is_call = row.work.channel == VOICE;
     let mut comments: Vec<_> = row.comments.iter().collect();
@@ -106,7 +106,7 @@ fn evaluation(one: &Evaluation) -> api::ReviewEvaluation {
     }
 }
 
-/// The reference is the median, because one reviewer's critical error would drag a mean away from everybody.
+/// The reference is the median, because one reviewer's critical error would skew a mean.
 fn calibration(row: &ReviewRow) -> Option<api::CalibrationResult> {
     let all = (row.state == ReviewState::Calibrated).then_some(&row.evaluations)?;
     let mut scores: Vec<u64> = all.iter().map(|one| one.grade.permille).collect();

@@ -1,4 +1,4 @@
-//! Recordings of calls, as lists and the screens of agents show them.
+//! API views of call recordings, for lists and the agent desktop.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use strowger_model::voicemail::mailbox::VoicemailRow;
 use crate::limits;
 use crate::security::access_scope::AccessScope;
 
-/// A recording without what only the files of its sound and the nodes say.
+/// A recording without the fields that depend on its audio files and replicas.
 pub fn recording(row: &RecordingRow) -> api::Recording {
     let review = |review: &Review| api::RecordingReview {
         mark: review.mark,
@@ -46,8 +46,8 @@ pub fn recording(row: &RecordingRow) -> api::Recording {
     }
 }
 
-/// Those of these recordings that still exist, in which the agent talks, and on which somebody has left a mark
-/// lately. The latest mark comes first, as it stands last in the agent's row.
+/// The agent's recordings among `ids` that still exist and were recently marked, most recent first. The agent's row
+/// stores them oldest first.
 pub(super) fn reviewed(
     rows: &dyn RowsRead,
     scope: &AccessScope,
@@ -67,8 +67,8 @@ pub(super) fn reviewed(
     found.map(|row| recording(&row)).collect()
 }
 
-/// True if no node of the exchange has the sound of a message any more: somebody has tried to hear it, or this node has
-/// found it out and named it among the `lost` ones.
+/// True if no node has a message's audio any more, as detected by a playback attempt or by this node, which lists it in
+/// `lost`.
 pub fn has_lost_audio(row: &VoicemailRow, lost: &BTreeSet<RecordingId>) -> bool {
     row.is_lost || lost.contains(&row.id)
 }

@@ -1,4 +1,4 @@
-//! Limits of calls outside as operators see them, and sources that are held back.
+//! API views of outbound call limits and banned sources.
 
 use strowger_api as api;
 use strowger_model::call::Caller;
@@ -16,7 +16,7 @@ use strowger_state::State;
 use crate::view::count;
 use crate::view::operations::alarms::Finding;
 
-/// All who pay for calls outside, with their limits.
+/// All payers of outbound calls, with their limits.
 fn payers(site: &Site) -> impl Iterator<Item = (Payer, &LimitSpec)> {
     let extensions = site.extensions.iter();
     let extensions = extensions.map(|(name, own)| (Payer::Extension(name.clone()), &own.limits));
@@ -30,11 +30,11 @@ fn payers(site: &Site) -> impl Iterator<Item = (Payer, &LimitSpec)> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum LimitSelection {
     All,
-    /// Those that are written in the site or in use.
+    /// Limits that are explicitly configured or in use.
     Notable,
 }
 
-/// The limits of one who pays that have a number.
+/// A payer's numeric limits.
 fn of_payer(
     state: &State,
     site: &Site,
@@ -50,7 +50,7 @@ fn of_payer(
         Payer::Extension(name) => {
             let own = site.extensions.get(name).and_then(|own| own.calls_out);
             let calls = count(state.outbound_call_count(&(site.tenant.clone(), name.clone())));
-            // Every extension has the usual limit. In a list it is worth a line while it is used.
+            // Every extension has the default limit, so it is listed only while in use.
             let is_shown = |most: &u32| wanted == LimitSelection::All || *most != CALLS_OUT || calls > 0;
             (calls, own.filter(is_shown))
         }
@@ -87,7 +87,7 @@ fn of_payer(
     Limit::COUNTED.into_iter().filter_map(shown).collect()
 }
 
-/// All limits of calls outside that are written in the site or in use.
+/// All outbound call limits that are explicitly configured or in use.
 pub fn limits(state: &State, now: TimeMs) -> Vec<api::Limit> {
     let sites = state.sites.values().map(|row| &row.site);
     let all = sites.flat_map(|site| {
@@ -97,8 +97,7 @@ pub fn limits(state: &State, now: TimeMs) -> Vec<api::Limit> {
     all.collect()
 }
 
-/// The limits of one who pays, with the calls that they have refused or ended. `None` if the site has no such
-/// name.
+/// A payer's limits, with the calls that they rejected or disconnected. `None` if the site has no such payer.
 pub fn limit_report(state: &State, tenant: &TenantId, payer: Payer, now: TimeMs) -> Option<api::LimitReport> {
     let site = state.site(tenant)?;
     let key = (tenant.clone(), payer);
@@ -124,7 +123,7 @@ fn name_of(payer: &Payer) -> String {
     payer.to_string().replacen(':', " ", 1)
 }
 
-/// Limits that have refused or ended calls lately.
+/// Findings for limits that have recently rejected or disconnected calls.
 pub(crate) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
     let found = |row: &SpendingRow| {
         let hits = row.alarming_hits(now);
@@ -146,8 +145,8 @@ pub(crate) fn findings(state: &State, now: TimeMs) -> Vec<Finding> {
     state.spending.values().filter_map(found).collect()
 }
 
-/// The limit that would refuse a call outside over these trunks, in words. `is_open` tells about opening hours at
-/// the time of the call.
+/// Describes the limit that would reject an outbound call over these trunks. `is_open` evaluates business hours at the
+/// time of the call.
 pub(crate) fn rejection_reason(
     state: &State,
     site: &Site,
@@ -172,7 +171,7 @@ pub(crate) fn rejection_reason(
         }
         format!("{name} {words} (`{key}`)")
     };
-    // Hours were looked at above, for the time that was asked for.
+    // Hours were checked above, for the requested time.
     let reached = state.predict_limit(&site.tenant, from, number);
     if let Some((payer, limit)) = reached.filter(|(_, limit)| *limit != Limit::Hours) {
         return Some(told(&payer, limit));

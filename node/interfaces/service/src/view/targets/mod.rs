@@ -26,7 +26,7 @@ impl AccessScope {
         }
     }
 
-    /// True if a target's committed check is visible. It covers every holder of its queues' names.
+    /// True if a target's committed check is visible. It covers every owner of its queues' names.
     pub fn sees_target_check(&self, state: &State, row: &TargetRow) -> bool {
         let site = state.site(&row.tenant);
         site.and_then(|site| site.targets.get(&row.name)).is_some_and(|spec| {
@@ -149,7 +149,7 @@ pub fn rollback_finding(site: &Site, row: &CanaryRow) -> Option<Finding> {
     Some(Finding::new(code::CANARY_ROLLED_BACK, name, what, &next).warning().since(rollback.at))
 }
 
-/// What `why` says about a call's canaries.
+/// The note about a call's canaries in `why` output.
 pub(super) fn canary_note(marks: &[CanaryMark]) -> String {
     let sentence = |mark: &CanaryMark| {
         let (name, script) = (&mark.name, &mark.script);
@@ -164,7 +164,7 @@ pub(super) fn canary_note(marks: &[CanaryMark]) -> String {
     marks.iter().map(sentence).collect()
 }
 
-/// What `route test` says about a running canary at the destination.
+/// The `route test` description of a running canary at the destination.
 pub(super) fn describe_split(state: &State, site: &Site, destination: &Destination) -> Option<String> {
     let Destination::Script(script) = destination else {
         return None;

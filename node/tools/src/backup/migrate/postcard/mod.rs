@@ -1,9 +1,8 @@
 //! The postcard storage format, and its conversion to feature level 1. Nothing outside `migrate` uses it.
 //!
-//! Postcard stores no names, so the order of the fields and variants in these types is the format and
-//! must not change. Their names are those of level 1: a record is converted by serialising it with
-//! names and decoding the result as the current type. A field marked `skip_deserializing` is one that
-//! level 1 requires and this format lacks.
+//! Postcard stores no names, so the order of the fields and variants in these types is the format and must not change.
+//! Their serialised names are those of level 1: a record is converted by serialising it with names and decoding the
+//! result as the current type. A field marked `skip_deserializing` is one that level 1 requires and this format lacks.
 
 mod acd;
 mod call;
@@ -100,7 +99,7 @@ fn customer(key: &[u8], value: &[u8]) -> Result<Vec<NewRow>, String> {
     Ok(rows)
 }
 
-/// A timer is all key: its due time, then the encoded deadline.
+/// A timer row has only a key: its due time, then the encoded deadline.
 fn timer(key: &[u8]) -> Result<Vec<NewRow>, String> {
     let (due, deadline) = key.split_at_checked(8).ok_or("the key is too short")?;
     let deadline = transcode::<cluster::Deadline, Deadline>(deadline)?;

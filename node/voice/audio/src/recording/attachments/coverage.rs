@@ -1,4 +1,4 @@
-//! Checks that the cluster can give up the attachment files of a node or zone.
+//! Checks that removing a node or losing a zone would lose no attachment files.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -45,7 +45,7 @@ impl AttachmentStore {
         std::fs::read(self.path(file.id)).ok().filter(|content| file.matches(content))
     }
 
-    /// The piece at `offset`, unverified. It is empty if the file is missing or shorter.
+    /// The chunk at `offset`, unverified. Empty if the file is missing or shorter.
     pub(super) fn piece(&self, id: AttachmentId, offset: u64) -> io::Result<Vec<u8>> {
         let mut file = match File::open(self.path(id)) {
             Err(why) if why.kind() == ErrorKind::NotFound => return Ok(Vec::new()),

@@ -1,4 +1,4 @@
-//! Copies attachment files between nodes. The receiver pulls them in pieces, at a lower priority than Raft traffic.
+//! Copies attachment files between nodes. The receiver pulls them in chunks, at a lower priority than Raft traffic.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use crate::recording::limits;
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub enum AttachmentRequest {
-    /// Returns the raw piece at an offset, or nothing if the node lacks it.
+    /// Returns the raw chunk at an offset, or nothing if the node lacks it.
     Read(AttachmentId, u64),
     /// Pulls the file from the sender, and responds once it is synced.
     Replicate(AttachmentFile),

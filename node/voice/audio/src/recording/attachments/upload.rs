@@ -31,7 +31,7 @@ impl Attachments {
     {
         let Upload { conversation, name, media_type, content } = upload;
         let mut file = Attachment { id: AttachmentId::default(), name, media_type, bytes: content.len() as u64 };
-        // Nodes of level 2 read only rows, and an empty attachment needs no file.
+        // Nodes at feature level 2 read attachments only from rows, and an empty attachment needs no file.
         let is_inline = content.is_empty() || !state.read().has_level(3);
         if is_inline {
             for offset in (0..content.len().max(1)).step_by(UPLOAD_BYTES) {

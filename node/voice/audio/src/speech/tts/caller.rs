@@ -1,8 +1,7 @@
-//! Texts as one caller hears them: parts that are always the same, words that stand for values, and what a program speaks
-//! now.
+//! Renders a TTS prompt for one caller from static segments, recorded words for values, and on-demand synthesis.
 //!
-//! Invariant: the caller waits for a voice no longer than [`limits::VALUE_SPOKEN`] for each value. Then a recorded
-//! sentence stands for it.
+//! Invariant: the caller waits at most [`limits::TTS_VALUE_TIMEOUT`] per value for the TTS engine, after which a
+//! recorded fallback prompt plays.
 
 use std::sync::Arc;
 
@@ -21,12 +20,11 @@ use crate::speech::prompt_pack::Phrase;
 use crate::speech::sounds::AudioCache;
 use crate::speech::system_prompts::{NOT_SPOKEN, SystemPrompts, custom_value_prompts, value_prompts};
 
-/// Puts texts together for the callers of a site.
+/// Assembles TTS prompts for a site's callers.
 pub struct TtsRenderer<'s> {
-    /// The words that are part of the program.
     pub speech: &'s SystemPrompts,
     pub sounds: &'s AudioCache,
-    /// Speaks what is in neither.
+    /// Synthesises anything that is neither built in nor cached.
     pub voices: &'s Arc<TtsEngine>,
     pub site: Arc<Site>,
 }
@@ -66,7 +64,7 @@ impl TtsRenderer<'_> {
             .unwrap_or_else(|| self.speech.render_phrase(Language::En, phrase))
     }
 
-    /// Speaks a name, or spells it with recorded letters if there is no working TTS engine.
+    /// Synthesises a name, or spells it with recorded letters if there is no working TTS engine.
     async fn say_name(&self, text: &SpokenText, name: &str, spelling: &str) -> Vec<i16> {
         let utterance = Utterance::new(text.voice.as_deref(), name);
         match self.voices.synthesize_and_share(&utterance, limits::VALUE_SPOKEN).await {
@@ -78,7 +76,7 @@ impl TtsRenderer<'_> {
         }
     }
 
-    /// A value in samples.
+    /// Renders a value to PCM.
     async fn say(&self, text: &SpokenText, (kind, value): (ValueKind, &str)) -> Vec<i16> {
         let timezone = &self.site.timezone;
         let short: String = value.chars().take(limits::TEXT_LETTERS_MAX).collect();
@@ -103,7 +101,7 @@ impl TtsRenderer<'_> {
         let spoken = self.voices.synthesize_and_share(&utterance, limits::VALUE_SPOKEN);
         match spoken.await {
             Ok(clip) => clip.pcm().to_vec(),
-            // The value itself may be about a person, and stays out of the log.
+            // The value may be personal data, so it is not logged.
             Err(why) => {
                 warn!(code = code::SPEECH, %why, "TTS failed for a prompt variable");
                 let own = own.and_then(|own| own.words.get(NOT_SPOKEN));
@@ -113,8 +111,8 @@ impl TtsRenderer<'_> {
         }
     }
 
-    /// These sounds as one. `None` if this node lacks one, because without a word a value is another one, and if they
-    /// last too long.
+    /// Concatenates these clips. `None` if they are too long, or if this node lacks one, since dropping a word would
+    /// change the value.
     fn samples(&self, sounds: &[BlobId]) -> Option<Vec<i16>> {
         let clips = sounds.iter().map(|id| self.sounds.clip(*id));
         let clips: Option<Vec<Arc<Clip>>> = clips.collect();

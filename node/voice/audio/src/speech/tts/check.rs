@@ -1,5 +1,5 @@
-//! An alarm while this node cannot speak the values in the texts of a site. All other sound of a text is made by the node
-//! that reads the site, so without this check a caller would be the first to find out.
+//! Raises an alarm while this node cannot synthesise prompt variables. Static text is synthesised by the node that
+//! applies the site, so without this check a caller would be the first to notice.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,17 +13,17 @@ use strowger_state::{SharedState, State};
 use super::{TtsEngine, TtsError, Utterance};
 use crate::speech::limits;
 
-/// How often it is looked whether the sites need other voices.
+/// How often to check whether the set of required voices has changed.
 const LOOK: Duration = Duration::from_secs(2);
-/// How often voices are tried while they work. A program may need seconds to load one.
+/// Probe interval while all voices work. Loading a voice can take seconds.
 const WHILE_WELL: Duration = Duration::from_secs(600);
-/// How often they are tried while one of them fails.
+/// Probe interval while a voice is failing.
 const WHILE_FAILING: Duration = Duration::from_secs(10);
-/// A text that every voice can read.
+/// Text that every voice can synthesise.
 const TEXT: &str = "1";
 const KEY: &str = "voice";
 
-/// Tries the voices that the sites need during calls, and raises or ends the alarm, for ever.
+/// Periodically probes the voices needed during calls, and raises or clears the alarm.
 pub async fn run(voices: Arc<TtsEngine>, state: SharedState, conditions: NodeAlarms) {
     let (mut tried, mut due) = (BTreeSet::new(), Instant::now());
     loop {
@@ -44,7 +44,8 @@ pub async fn run(voices: Arc<TtsEngine>, state: SharedState, conditions: NodeAla
     }
 }
 
-/// The voices of all texts with values. Recorded words say most values, but any value may come in a form that they lack.
+/// The voices of all prompts with variables. Recorded words cover most values, but any value may arrive in a format
+/// that needs TTS.
 fn needed(state: &State) -> BTreeSet<String> {
     let voice_of = |prompt: &Prompt| {
         let text = prompt.text.as_ref()?;

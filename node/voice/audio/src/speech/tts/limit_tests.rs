@@ -1,4 +1,4 @@
-//! The limits of speech during a call, each with what is heard in its place.
+//! TTS limits during a call, and the fallback for each.
 
 use std::fs;
 use std::path::Path;
@@ -19,10 +19,10 @@ use super::of_site::{SiteSynthesizer, Synthesizer};
 use super::*;
 use crate::speech::system_prompts::{NOT_SPOKEN, SystemPrompts};
 
-/// After this time things have happened, even on a busy machine.
+/// Long enough even on a heavily loaded machine.
 const SOON: Duration = Duration::from_secs(30);
 
-/// A node without sound files but this one.
+/// A blob source with a single audio file.
 struct OneFile(BlobId, Vec<u8>);
 
 impl BlobSource for OneFile {
@@ -35,10 +35,10 @@ impl BlobSource for OneFile {
     }
 }
 
-/// The sound file on the disk of that node.
+/// The ID of that audio file.
 const FILE: BlobId = BlobId([7; 32]);
 
-/// The program of a test, which runs in a folder of its own.
+/// A scripted TTS engine that runs in its own temporary directory.
 struct Bench {
     folder: TempDir,
     sounds: Arc<AudioCache>,
@@ -51,7 +51,7 @@ fn tone() -> Vec<u8> {
     Clip::from_pcm(tone.collect()).to_wav()
 }
 
-/// A voice that carries out these commands of a shell, with room for so many bytes of sound. `tone.wav` is there.
+/// An engine that runs these shell commands, with a cache of `capacity` bytes. Its directory contains `tone.wav`.
 fn bench(commands: &str, room: usize) -> Bench {
     let folder = tempfile::tempdir().expect("a folder");
     let (place, script) = (folder.path(), folder.path().join("speaks"));
@@ -66,13 +66,13 @@ fn bench(commands: &str, room: usize) -> Bench {
 }
 
 impl Bench {
-    /// The lines that the program has written into a file.
+    /// The lines that the script has written to a file.
     fn lines(&self, file: &str) -> Vec<String> {
         let text = fs::read_to_string(self.folder.path().join(file));
         text.unwrap_or_default().lines().map(str::to_owned).collect()
     }
 
-    /// Makes this text one that was spoken before. Returns its samples.
+    /// Seeds the cache with audio for this text, and returns its samples.
     fn knows(&self, text: &str) -> Vec<i16> {
         let samples = vec![9_000; 100];
         let speech = self.voices.id(&english(text));
@@ -81,7 +81,7 @@ impl Bench {
         samples
     }
 
-    /// A text as a caller of this site hears it, in samples.
+    /// Renders a prompt for a caller of this site.
     async fn hears(&self, speech: &SystemPrompts, site: Site, text: &SpokenText) -> Vec<i16> {
         let voice = TtsRenderer { speech, sounds: &self.sounds, voices: &self.voices, site: Arc::new(site) };
         voice.render(text).await.pcm().to_vec()
@@ -92,7 +92,7 @@ fn english(text: &str) -> Utterance {
     Utterance::new(None, text)
 }
 
-/// The name of a customer, in a text of this language.
+/// A prompt in this language that consists of a customer's name.
 fn name(name: &str, language: Option<Language>, own_words: Option<&str>) -> SpokenText {
     SpokenText {
         voice: None,
@@ -104,7 +104,7 @@ fn name(name: &str, language: Option<Language>, own_words: Option<&str>) -> Spok
 
 #[tokio::test(start_paused = true)]
 async fn recorded_sentence_is_heard_if_a_voice_takes_too_long() {
-    // All places are taken, so no program runs: it would need real time, and this clock leaps over that.
+    // Hold every permit so that no process starts: it would need real time, which the paused clock skips.
     let bench = bench("cat tone.wav", usize::MAX);
     let places = u32::try_from(limits::SPEAKING_AT_ONCE).expect("few");
     let taken = bench.voices.places.acquire_many(places).await;
@@ -160,14 +160,13 @@ async fn the_end_of_a_long_value_is_left_out() {
     assert_eq!(heard, read);
 }
 
-/// How many files a folder has.
 fn count(folder: &Path) -> usize {
     fs::read_dir(folder).map_or(0, Iterator::count)
 }
 
 #[tokio::test]
 async fn only_so_many_programs_speak_at_once() {
-    // Each says that it runs, counts those that do, and waits until the test has seen them.
+    // Each process registers itself, counts the running ones, and waits for the test to release it.
     let commands = "mkdir -p running/$$\nls running | wc -l >> seen\nmkdir -p counted/$$\n\
                     while [ ! -e go ]; do sleep 0.01; done\nrmdir running/$$\ncat tone.wav";
     let bench = bench(commands, usize::MAX);
@@ -182,7 +181,7 @@ async fn only_so_many_programs_speak_at_once() {
     while count(&counted) < limits::SPEAKING_AT_ONCE && Instant::now() < until {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    // All places are taken, so a caller who cannot wait hears the recorded sentence.
+    // All permits are taken, so a request with a short timeout fails and the caller gets the fallback prompt.
     let short = Duration::from_millis(50);
     let late = bench.voices.synthesize(&english("Late"), short).await;
     assert_eq!(late.err(), Some(TtsError::Late(short)));
@@ -216,7 +215,7 @@ async fn texts_without_time_are_left_for_the_next_request() {
 
 #[tokio::test]
 async fn sounds_beyond_the_memory_are_spoken_anew() {
-    // Half a second of sound has 4,480 samples, each of four bytes with its forms for telephones.
+    // Half a second of audio is 4,480 samples, at four bytes each including the G.711 encodings.
     let bench = bench("cat >> said; echo >> said\ncat tone.wav", 2 * 4 * 4_500);
     for text in ["One", "Two", "One", "Three", "One", "Two"] {
         let spoken = bench.voices.synthesize(&english(text), SOON).await;

@@ -1,12 +1,10 @@
-//! Text-to-speech.
+//! Text-to-speech through a local command: espeak-ng, unless the node file names another.
 //!
-//! Texts in sound. A program of this machine speaks them: espeak-ng, unless the node file names another.
+//! A site's static texts are synthesised when it is applied ([`site`]). Values known only during a call are synthesised
+//! on demand ([`TtsEngine`]) and spliced between the static parts ([`caller`]).
 //!
-//! Texts of a site are spoken when it is applied ([`of_site`]). A value that is known only during a call is
-//! spoken then ([`TtsEngine`]), and put between the others ([`caller`]).
-//!
-//! Invariants: a text comes to the program on its standard input, and into its command line only if the node file asks
-//! for that; the time of each text, its sound, and the programs that run at once are bounded.
+//! Invariants: text is passed on stdin, and on the command line only if the node file requests it; synthesis time,
+//! output size and the number of concurrent processes are bounded.
 
 pub mod caller;
 pub mod check;
@@ -31,10 +29,10 @@ use self::program::TtsCommand;
 use crate::speech::limits;
 use crate::speech::sounds::AudioCache;
 
-/// The voice for Chinese. The other ones of espeak-ng, `cmn` and `zh`, read most characters as English
-/// names of letters.
+/// The default voice for Chinese. espeak-ng's other voices, `cmn` and `zh`, read most characters as English letter
+/// names.
 const CHINESE: &str = "cmn-latn-pinyin";
-/// The voice for everything else.
+/// The default voice for all other text.
 const ENGLISH: &str = "en-us";
 
 /// Languages that are written in Chinese characters.
@@ -42,20 +40,20 @@ const IN_HANZI: [&str; 7] = ["cmn", "zh", "yue", "hak", "nan", "wuu", "ja"];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Utterance {
-    /// The name of the voice, as the program knows it.
+    /// The TTS engine's name for the voice.
     pub voice: String,
     /// The text, on one line.
     pub text: String,
 }
 
-/// True for a name of a voice that can stand in a command line.
+/// True if the voice name is safe to use on a command line.
 pub fn is_valid_voice_name(name: &str) -> bool {
     let is_plain = |one: char| one.is_ascii_alphanumeric() || "-_+.".contains(one);
     let begins = name.starts_with(|one: char| one.is_ascii_alphanumeric());
     begins && name.len() <= limits::NAME_LETTERS_MAX && name.chars().all(is_plain)
 }
 
-/// The language in the name of a voice, such as `en` of `en-gb` and `zh` of `zh_CN-huayan`.
+/// The language prefix of a voice name, such as `en` in `en-gb` or `zh` in `zh_CN-huayan`.
 fn language_of(voice: &str) -> Option<&str> {
     let first = voice.split(['-', '_', '+', '.']).next()?;
     // `mb` stands for MBROLA, whose voices speak many languages.
@@ -63,22 +61,21 @@ fn language_of(voice: &str) -> Option<&str> {
     is_language.then_some(first)
 }
 
-/// True for a text with Chinese or Japanese characters. Their full stop is enough: a text of nothing but
-/// values has no others.
+/// True if the text has Chinese or Japanese characters. CJK punctuation counts, because a template made only of values
+/// has nothing else.
 fn has_hanzi(text: &str) -> bool {
     let ranges = ['\u{3001}'..='\u{30ff}', '\u{3400}'..='\u{9fff}'];
     text.chars().any(|one| ranges.iter().any(|range| range.contains(&one)))
 }
 
-/// Programs take each line for a text of its own.
+/// TTS engines treat each line as a separate utterance.
 fn on_one_line(text: &str) -> String {
     let words: Vec<&str> = text.split_whitespace().collect();
     words.join(" ")
 }
 
 impl Utterance {
-    /// A text in the voice that the site names, unless that belongs to a language which is written
-    /// otherwise.
+    /// Uses the site's voice, unless its language is written in a different script from the text.
     pub fn new(own: Option<&str>, text: &str) -> Self {
         let has_hanzi = has_hanzi(text);
         let suits = |voice: &&str| {
@@ -93,7 +90,7 @@ impl Utterance {
         Self { voice: self.voice.clone(), text: on_one_line(text) }
     }
 
-    /// The language of the recorded words that go with it; `None` if there are none in its language.
+    /// The matching built-in prompt language, if there is one.
     pub fn language(&self) -> Option<Language> {
         match language_of(&self.voice) {
             Some("en") => Some(Language::En),
@@ -104,7 +101,7 @@ impl Utterance {
         }
     }
 
-    /// The code of its language, such as `de`, by which folders of words are found.
+    /// The language code, such as `de`, used to select a prompt set.
     pub fn language_code(&self) -> &str {
         match self.language() {
             Some(language) => language.as_str(),
@@ -112,7 +109,7 @@ impl Utterance {
         }
     }
 
-    /// The hash of this text as a program speaks it.
+    /// The cache key: a hash of command, voice and text.
     fn id(&self, program: &str) -> SpeechId {
         let mut hash = blake3::Hasher::new();
         for part in [program, &self.voice, &self.text] {
@@ -125,24 +122,24 @@ impl Utterance {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum TtsError {
-    /// There is no such program on this machine.
+    /// The TTS command is not installed.
     #[error("{0} is not installed on this node")]
     Missing(String),
     #[error("{program} failed: {why}")]
     Failed {
         program: String,
-        /// Its first words about that.
+        /// The start of its error output.
         why: String,
     },
     #[error("timed out after {} s", .0.as_secs())]
     Late(Duration),
-    /// Its sound is longer than can be stored.
+    /// The audio is too large to store.
     #[error("the TTS engine produced more than {} MiB of audio", limits::SPEECH_BYTES_MAX >> 20)]
     TooLong,
-    /// It gave no sound that can be played.
+    /// The output is not playable audio.
     #[error("the TTS engine produced invalid audio: {0}")]
     Sound(#[from] ClipError),
-    /// It gave silence.
+    /// The output is silent.
     #[error("the TTS engine produced no audio")]
     Silence,
 }
@@ -167,24 +164,23 @@ impl TtsError {
     }
 }
 
-/// Speaks texts with the program of this node. What was spoken stays in memory, beside the other sounds.
+/// Synthesises speech with this node's TTS command. Results go into the shared audio cache.
 pub struct TtsEngine {
     program: TtsCommand,
     sounds: Arc<AudioCache>,
-    /// The other nodes, which get what callers hear.
+    /// Used to share audio synthesised for callers with the other nodes.
     cluster: Option<Cluster>,
-    /// Programs that may still be started.
+    /// Limits concurrent TTS processes.
     places: Semaphore,
 }
 
 impl TtsEngine {
-    /// Voices of this program: a command line with `{voice}` for the name of the voice and, if the program does not read
-    /// the text from its standard input, `{text}`.
+    /// `command` is a command line with a `{voice}` placeholder, and `{text}` if it does not read the text from stdin.
     pub fn new(program: &str, sounds: Arc<AudioCache>, cluster: Cluster) -> Arc<Self> {
         Self::among(program, sounds, Some(cluster))
     }
 
-    /// The same for a node that knows no others.
+    /// Like [`Self::new`], without a cluster.
     pub fn standalone(program: &str, sounds: Arc<AudioCache>) -> Arc<Self> {
         Self::among(program, sounds, None)
     }
@@ -210,7 +206,7 @@ impl TtsEngine {
         self.sounds.insert(BlobId(speech.0), clip);
     }
 
-    /// The sound of a text, which is spoken within `limit` unless it is known.
+    /// Returns the cached audio, or synthesises it within `timeout`.
     pub async fn synthesize(&self, utterance: &Utterance, limit: Duration) -> Result<Arc<Clip>, TtsError> {
         let speech = self.id(utterance);
         if let Some(known) = self.known(speech) {
@@ -221,9 +217,8 @@ impl TtsEngine {
         Ok(clip)
     }
 
-    /// The sound that the program makes of a text within `limit`.
     async fn speak_anew(&self, utterance: &Utterance, limit: Duration) -> Result<Clip, TtsError> {
-        // A site may have thousands of texts behind the one at which its time was over.
+        // Fail fast: thousands of texts may remain after a site's time budget has run out.
         if limit.is_zero() {
             return Err(TtsError::Late(limit));
         }
@@ -238,8 +233,8 @@ impl TtsEngine {
         made.map_err(|_| TtsError::Late(limit))?
     }
 
-    /// The same for a text that is spoken to somebody now. The other nodes get the sound too: one of them may
-    /// have the call, or get it after the death of this one.
+    /// Like `synthesize`, for a live call. The audio is also sent to the other nodes, one of which may own the call or
+    /// take it over on failover.
     pub async fn synthesize_and_share(
         self: &Arc<Self>,
         utterance: &Utterance,
@@ -268,7 +263,7 @@ impl TtsEngine {
         }
     }
 
-    /// Keeps what another node has spoken. False if that is no sound.
+    /// Caches audio synthesised by another node. False if it cannot be decoded.
     pub async fn cache_from_peer(&self, spoken: TtsCacheEntry) -> bool {
         let read = task::spawn_blocking(move || Clip::from_wav(&spoken.sound));
         let Ok(Ok(clip)) = read.await else {

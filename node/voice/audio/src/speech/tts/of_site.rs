@@ -1,7 +1,8 @@
-//! Speaks the texts of a site while it is read. Those that the site in force has too are taken from there.
+//! Synthesises a site's static prompts while it is loaded, reusing the audio of prompts that the active site already
+//! has.
 //!
-//! A request has no time for many texts. Those that are left get a sound that nobody may hear, so that the site is read
-//! to its end. The next request finds what was spoken, and goes on.
+//! One request has time for only a limited number of prompts. The rest get placeholder audio that must never be played,
+//! so that loading can finish. The next request finds the finished prompts in the cache and continues.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -20,47 +21,47 @@ use crate::speech::limits;
 
 #[derive(Clone, Debug)]
 pub struct SynthesizedPrompt {
-    /// The text.
+    /// The hash of command, voice and text.
     pub speech: SpeechId,
     pub wav: Vec<u8>,
 }
 
 pub trait Synthesizer {
-    /// Speaks a text. Blocks until that is done.
+    /// Synthesises an utterance. Blocking.
     fn synthesize(&self, utterance: &Utterance) -> Result<SynthesizedPrompt, TtsError>;
 }
 
-/// Gives each text a sound that nobody hears, for sites that are only looked at.
+/// Returns placeholder audio, for sites that are only validated or inspected.
 #[derive(Clone, Copy, Debug)]
 pub struct StubSynthesizer;
 
 impl Synthesizer for StubSynthesizer {
     fn synthesize(&self, utterance: &Utterance) -> Result<SynthesizedPrompt, TtsError> {
         let speech = utterance.id("");
-        // Each text has another one, as it would have if it were spoken.
+        // The audio differs per text, as real synthesis would.
         let samples = speech.0.iter().map(|byte| i16::from(*byte));
         let wav = Clip::from_pcm(samples.collect()).to_wav();
         Ok(SynthesizedPrompt { speech, wav })
     }
 }
 
-/// Speaks the texts of a site that is to be applied. Call it from a thread that may block, of a runtime.
+/// Synthesises the prompts of a site that is being applied. Use it from a blocking thread of a Tokio runtime.
 pub struct SiteSynthesizer {
     voices: Arc<TtsEngine>,
-    /// The sounds of texts in force.
+    /// The audio of the active sites' prompts.
     known: BTreeMap<SpeechId, BlobId>,
     store: BlobStore,
     runtime: Handle,
-    /// When the last text must be spoken.
+    /// The end of the time budget for all prompts.
     pub(super) until: Instant,
-    /// How many texts the site has so far.
+    /// Prompts requested so far.
     texts: Cell<usize>,
-    /// Those of them for which there was no time.
+    /// Prompts skipped because the time budget ran out.
     left: Cell<usize>,
 }
 
 impl SiteSynthesizer {
-    /// A voice for a site that comes in the place of those in force.
+    /// A synthesiser that reuses the audio of the active sites in `state`.
     pub fn new(voices: Arc<TtsEngine>, state: &State, store: &BlobStore) -> Self {
         let sites = state.sites.values();
         let known = sites.flat_map(|row| row.site.spoken.iter());
@@ -75,7 +76,8 @@ impl SiteSynthesizer {
         }
     }
 
-    /// Says how many texts are left. Such a site must not be applied. `None` once all are spoken.
+    /// An error with the number of deferred prompts, in which case the site must not be applied. `None` if all are
+    /// synthesised.
     pub fn incomplete_error(&self) -> Option<OperatorError> {
         let (left, texts) = (self.left.get(), self.texts.get());
         let what = format!("{left} of {texts} TTS prompts are not synthesised yet");

@@ -1,9 +1,8 @@
-//! The program that speaks. It reads a text from its standard input, or finds it in its command line, and writes a sound
-//! file to its standard output.
+//! Runs the TTS command. It takes the text from stdin or its command line, and writes an audio file to stdout.
 //!
-//! The text may be a stranger's, and the program anybody's. So it gets nothing of the daemon's but these two:
-//! no variable of its environment, no descriptor (all of ours are closed on exec), no right to change the
-//! network, and an empty folder of its own to work in. Time, memory, files and sound are bounded.
+//! The text is untrusted and the command is third-party code, so it is sandboxed: it inherits no environment variables,
+//! no file descriptors (ours are all close-on-exec) and no network capabilities, and runs in its own empty directory.
+//! Time, memory, files and output are limited.
 
 use std::borrow::Cow;
 use std::io::ErrorKind;
@@ -20,38 +19,36 @@ use tokio::process::{Child, Command};
 use super::{TtsError, Utterance};
 use crate::speech::limits;
 
-/// Stands for the name of the voice in the command line.
+/// Placeholder for the voice name in the command line.
 const VOICE: &str = "{voice}";
 
-/// Stands for the text, for programs that do not read it from their standard input. Others who use this machine can see
-/// command lines.
+/// Placeholder for the text, for commands that do not read stdin. Command lines are visible to other local users.
 const TEXT: &str = "{text}";
 
-/// Bytes of its complaints that are read; the others are thrown away.
+/// How much of the end of stderr is retained.
 const COMPLAINT_BYTES: usize = 1_024;
 
-/// Where programs are looked for if the daemon does not know it either.
+/// Used if the daemon has no `PATH`.
 const USUAL_PATH: &str = "/usr/local/bin:/usr/bin:/bin";
 
-/// The most that a program can have of each of these.
 const BOUNDS: [(Resource, u64); 6] = [
     (Resource::As, limits::SPEAKER_SPACE),
     (Resource::Data, limits::SPEAKER_MEMORY),
     (Resource::Cpu, limits::SPEAKER_TIME_S),
     (Resource::Nofile, limits::SPEAKER_FILES),
     (Resource::Fsize, limits::SPEAKER_FILE_BYTES),
-    // The memory of a program that crashes, kept as a file, would have texts of customers in it.
+    // A core dump would contain customer data.
     (Resource::Core, 0),
 ];
 
 pub(super) struct TtsCommand(String);
 
-/// A program that runs. It ends with this value, and so does everything that it has started.
+/// Kills the child's whole process group on drop.
 struct Running(Child);
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // Once it has ended and was waited for, it has no number any more.
+        // A reaped child has no PID.
         if let Some(group) = self.0.id().and_then(|id| i32::try_from(id).ok()) {
             let _ = killpg(Pid::from_raw(group), Signal::SIGKILL);
         }
@@ -59,14 +56,14 @@ impl Drop for Running {
 }
 
 impl Running {
-    /// Bounds the program. It has no text yet, unless that is in its command line.
+    /// Applies the resource limits, before the text is written to stdin.
     fn bound(&self) -> rustix::io::Result<()> {
         let own = self.0.id().and_then(|id| i32::try_from(id).ok());
         let Some(own) = own.and_then(rustix::process::Pid::from_raw) else {
             return Ok(());
         };
         for (resource, most) in BOUNDS {
-            // It has the bounds of this process, and nobody may raise them.
+            // The child inherits our hard limits, which cannot be raised.
             let present = getrlimit(resource).maximum;
             let most = Some(present.map_or(most, |present| present.min(most)));
             let bound = Rlimit { current: most, maximum: most };
@@ -76,7 +73,7 @@ impl Running {
     }
 }
 
-/// An empty folder, which goes with this value. Without room on the disk there is none.
+/// An empty temporary directory; `None` if it cannot be created, as on a full disk.
 fn folder() -> Option<TempDir> {
     let made = tempfile::Builder::new().prefix("strowger-voice").tempdir();
     made.ok()
@@ -91,17 +88,18 @@ impl TtsCommand {
         &self.0
     }
 
-    /// The sound file that the program makes of a text. The caller bounds the time.
+    /// Runs the command and returns its audio file. The caller enforces the timeout.
     pub(super) async fn run(&self, utterance: &Utterance) -> Result<Vec<u8>, TtsError> {
         let text = utterance.text.trim_start_matches(is_sign);
         let words = self.0.split_whitespace();
         let mut words = words.map(|word| word.replace(VOICE, &utterance.voice));
         let program = words.next().unwrap_or_default();
-        // Nothing in the text is a placeholder, and no text names a program.
+        // The text is substituted last and only into arguments, so it can neither inject a placeholder nor name the
+        // executable.
         let words = words.map(|word| word.replace(TEXT, &argument(text)));
         let failed = |why: String| TtsError::Failed { program: program.clone(), why };
         let folder = folder();
-        // The daemon cannot write into the root folder either.
+        // The fallback, `/`, is not writable by the daemon.
         let place = folder.as_ref().map_or(Path::new("/"), TempDir::path);
         let path = std::env::var_os("PATH").unwrap_or_else(|| USUAL_PATH.into());
         let mut command = Command::new(&program);
@@ -117,9 +115,8 @@ impl TtsCommand {
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .process_group(0);
-        // The service may change the machine's network, and passes that on to what this thread starts. A program
-        // that reads texts of strangers must not get it. Without such a right, or on an old kernel, nothing
-        // is to be done.
+        // The daemon's network capabilities are ambient, so children of this thread would inherit them. A process that
+        // parses untrusted text must not. Without such capabilities, or on an old kernel, there is nothing to clear.
         let _ = rustix::thread::clear_ambient_capability_set();
         let started = command.spawn().map_err(|error| match error.kind() {
             ErrorKind::NotFound => TtsError::Missing(program.clone()),
@@ -132,7 +129,8 @@ impl TtsCommand {
         let reads = !self.0.contains(TEXT);
         let writing = async {
             if let Some(mut input) = input.filter(|_| reads) {
-                // A program that reads nothing says why, or gives a sound all the same.
+                // A write error is ignored: a process that does not read stdin reports its own error or produces audio
+                // anyway.
                 let _ = input.write_all(text.as_bytes()).await;
             }
         };
@@ -152,7 +150,7 @@ impl TtsCommand {
     }
 }
 
-/// A text as one argument, which no program takes for an option.
+/// Formats the text as one argument that cannot be parsed as an option.
 fn argument(text: &str) -> Cow<'_, str> {
     if text.starts_with('-') {
         return format!(" {text}").into();
@@ -160,8 +158,8 @@ fn argument(text: &str) -> Cow<'_, str> {
     text.into()
 }
 
-/// True for the end of a sentence or clause. A text may begin with it behind a value, and some programs read
-/// it aloud there.
+/// True for whitespace and clause punctuation. A segment that follows a value may start with it, and some engines would
+/// read it aloud.
 fn is_sign(one: char) -> bool {
     one.is_whitespace() || ".,;:!?。，；：！？、…".contains(one)
 }
@@ -177,11 +175,11 @@ async fn tail(pipe: Option<impl AsyncRead + Unpin>) -> Vec<u8> {
     bytes
 }
 
-/// The first bytes that a program writes, at most so many.
+/// Reads at most `max` bytes from a pipe.
 async fn beginning(pipe: Option<impl AsyncRead + Unpin>, most: u64) -> Vec<u8> {
     let mut bytes = Vec::new();
     if let Some(mut pipe) = pipe {
-        // After an error, the bytes before it are judged by themselves.
+        // On a read error, the partial output is validated like any other.
         let _ = (&mut pipe).take(most).read_to_end(&mut bytes).await;
     }
     bytes
@@ -207,7 +205,7 @@ mod tests {
 
     #[tokio::test]
     async fn text_can_be_one_argument_and_is_no_option() {
-        // There is nothing to read, and no shell takes the text for a command.
+        // Stdin is empty, and no shell interprets the text.
         let told = run("sh -c cat;printf${IFS}%s${IFS}\"$1\" speak {text}").await;
         assert_eq!(told.as_deref(), Ok("Hello; $(id)"));
         assert_eq!(argument("-v5 degrees"), " -v5 degrees");
@@ -218,7 +216,7 @@ mod tests {
     async fn program_gets_nothing_of_the_daemon_but_its_text() {
         let folder = tempfile::tempdir().expect("a folder");
         let script = folder.path().join("script");
-        // The bounds are there before the text is.
+        // The limits are applied before the text is written.
         let text = r"read text
 env | cut -d= -f1 | tr '\n' ' '
 echo
@@ -240,7 +238,7 @@ echo
         let mut others = variables.split_whitespace();
         assert!(others.all(|name| known.contains(&name)), "{variables}");
         assert_eq!(*files, "0", "its folder is empty");
-        // A shell has its script open as 10 or higher.
+        // The shell opens its script as descriptor 10 or higher.
         let open = descriptors.iter().copied();
         let open: Vec<&str> = open.filter(|one| one.len() == 1).collect();
         assert_eq!(open, ["0", "1", "2"]);
@@ -277,7 +275,7 @@ echo
             () = begun => {}
         }
         let status = format!("/proc/{}/stat", sleeper().trim());
-        // If nobody has waited for it yet, it is a zombie.
+        // It is a zombie until it is reaped.
         let is_over = || {
             let status = std::fs::read_to_string(&status);
             status.map_or(true, |status| status.contains(") Z "))

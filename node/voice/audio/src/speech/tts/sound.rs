@@ -1,22 +1,22 @@
-//! The sound that a program has made, as it is played: as loud as the recorded words, and without silence
-//! around it, so that it can stand between others.
+//! Post-processes TTS output: normalises it to the level of the recorded prompts and trims silence, so that it can be
+//! spliced between other segments.
 
 use strowger_media::Clip;
 
 use super::TtsError;
 
-/// The loudest sample: 6 dB below the loudest possible one.
+/// Target peak: -6 dBFS.
 const PEAK: i32 = 16_422;
-/// Quieter samples at the beginning and end are silence.
+/// Leading and trailing samples up to this amplitude are trimmed.
 const QUIET: u16 = 100;
 
-/// Silence between two parts of a text, in samples of 8 kHz.
+/// Pause between two segments, in samples at 8 kHz.
 const BETWEEN: usize = 480;
-/// The same behind the end of a sentence, and behind a part of one.
+/// Pauses after a sentence and after a clause.
 const SENTENCE: usize = 2_400;
 const CLAUSE: usize = 1_200;
 
-/// The clip for a file that a program has written for this text.
+/// Decodes the TTS command's output for `text`.
 pub(super) fn decode_clip(mut file: Vec<u8>, text: &str) -> Result<Clip, TtsError> {
     if file.is_empty() {
         return Err(TtsError::Silence);
@@ -27,7 +27,7 @@ pub(super) fn decode_clip(mut file: Vec<u8>, text: &str) -> Result<Clip, TtsErro
     if sound.is_empty() {
         return Err(TtsError::Silence);
     }
-    // Where a value stands before this text, a sentence may end between them.
+    // A segment that follows a value may start with the punctuation that ends the value's sentence.
     let before = match text.chars().next() {
         Some('.' | '!' | '?' | '。' | '！' | '？') => SENTENCE,
         Some(',' | ';' | ':' | '，' | '；' | '：' | '、') => CLAUSE,
@@ -39,8 +39,8 @@ pub(super) fn decode_clip(mut file: Vec<u8>, text: &str) -> Result<Clip, TtsErro
     Ok(Clip::from_pcm(samples))
 }
 
-/// Writes the length of the sound into a WAV file. A program that writes to a pipe does not know it when it
-/// writes the beginning, and names a very long one, or none.
+/// Fixes the data size in a WAV header. A process that writes to a pipe does not know the size in advance, and declares
+/// a huge one or zero.
 fn give_length(file: &mut [u8]) {
     let mut at = 12;
     while file.starts_with(b"RIFF")

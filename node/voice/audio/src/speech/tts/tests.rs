@@ -1,4 +1,4 @@
-//! Voices for texts, and how espeak-ng reads Chinese.
+//! Voice selection, and espeak-ng's pronunciation of Chinese.
 
 use std::process::Command;
 
@@ -37,14 +37,14 @@ fn names_of_voices_can_stand_in_a_command_line() {
     }
 }
 
-/// The phonemes of a text, as espeak-ng names them.
+/// The phonemes of a text, in espeak-ng's notation.
 fn phonemes(voice: &str, text: &str) -> String {
     let spoken = Command::new("espeak-ng").args(["-q", "-x", "-v", voice, "--", text]).output();
     let spoken = spoken.expect("`packaging/setup.sh test` installs espeak-ng");
     String::from_utf8_lossy(&spoken.stdout).trim().to_owned()
 }
 
-/// Each row: a sentence, and its syllables as people write them in Pinyin.
+/// Sentences and their Pinyin.
 const SENTENCES: [(&str, &str); 10] = [
     ("您的订单已经发货", "nin2 de5 ding4 dan1 yi3 jing1 fa1 huo4"),
     ("请按一", "qing3 an4 yi1"),

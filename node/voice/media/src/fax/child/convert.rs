@@ -24,6 +24,7 @@ pub(super) fn outbound(library: &Library) -> Result<u32, FaxError> {
         ([], None) => return Err(invalid("the file is empty")),
         (_, None) => return Err(invalid("the file is neither a PDF nor a TIFF")),
     };
+    // Read one page more than allowed, so that a longer document is rejected rather than truncated.
     let pages = transcode(library, source, PAGES_MAX + 1, |tiff| {
         let geometry = tiff.geometry()?;
         let native = geometry.native().and_then(|geometry| Some(Page { geometry, bits: tiff.bilevel()? }));

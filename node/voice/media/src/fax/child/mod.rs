@@ -60,6 +60,7 @@ fn restrict(job: &Job) -> std::io::Result<()> {
         (Resource::Fsize, limits::FILE_BYTES),
         (Resource::Core, 0),
     ] {
+        // An unprivileged process cannot raise its hard limit.
         let limit = Some(getrlimit(resource).maximum.map_or(limit, |present| present.min(limit)));
         setrlimit(resource, Rlimit { current: limit, maximum: limit })?;
     }
@@ -71,6 +72,6 @@ fn restrict(job: &Job) -> std::io::Result<()> {
 }
 
 fn print(result: &Result<Report, FaxError>) {
-    // If the daemon is gone, nobody needs the result.
+    // A write error means that the daemon has exited.
     let _ = writeln!(std::io::stdout(), "{}", serde_json::to_string(result).unwrap_or_default());
 }

@@ -30,7 +30,7 @@ impl Geometry {
         (self.width as f32 / self.x_dpi, self.height as f32 / self.y_dpi)
     }
 
-    /// The nominal geometry, if any fax machine takes these pixels as they are.
+    /// The nominal geometry, if the image can be faxed without scaling.
     pub(super) fn native(self) -> Option<Self> {
         let is_near = |actual: f32, nominal: f32| (actual / nominal - 1.0).abs() < 0.03;
         let y_dpi = [STANDARD_DPI, FINE_DPI].into_iter().find(|nominal| is_near(self.y_dpi, *nominal))?;

@@ -6,7 +6,7 @@ use super::page::Geometry;
 
 const IMAGE: Name<'_> = Name(b"Fax");
 
-/// Each page comes with its T.6 data.
+/// Each page is its geometry and T.6 data.
 pub(super) fn write(pages: &[(Geometry, Vec<u8>)]) -> Vec<u8> {
     let integer = |value: usize| i32::try_from(value).unwrap_or(i32::MAX);
     let mut pdf = Pdf::new();

@@ -51,7 +51,7 @@ fn split_once<'a>(bytes: &'a [u8], mark: &[u8]) -> Option<(&'a [u8], &'a [u8])> 
     Some((bytes.get(..at)?, bytes.get(at + mark.len()..)?))
 }
 
-/// A number of a dictionary's entry, by its index in the value.
+/// The number at `index` in the value of a dictionary entry.
 fn number<T: std::str::FromStr>(dictionary: &[u8], key: &str, index: usize) -> Option<T> {
     let value = String::from_utf8_lossy(split_once(dictionary, key.as_bytes())?.1);
     value.split_whitespace().nth(index)?.trim_matches(['[', ']']).parse().ok()

@@ -1,8 +1,9 @@
-//! Puts received audio in order, and tells packet loss from silence suppression.
+//! Reorders received audio, and distinguishes packet loss from silence suppression.
 //!
-//! Unlike a jitter buffer, it never drops or inserts samples in a continuous stream: a demodulator needs no steady pace.
+//! Unlike a jitter buffer, it never drops or inserts samples in a continuous stream: a demodulator needs no steady
+//! rate.
 
-/// Packets that may overtake one before it counts as lost.
+/// Later packets to buffer before a missing one counts as lost.
 const DEPTH: usize = 4;
 /// A larger jump of the sequence number starts a new stream.
 const JUMP_MAX: u16 = 100;
@@ -53,6 +54,7 @@ impl Reorder {
             && (*first == expected || self.waiting.len() > depth)
         {
             let (sequence, timestamp, samples) = self.waiting.remove(0);
+            // A timestamp gap with consecutive sequence numbers is silence suppression, not packet loss.
             match usize::try_from(timestamp.wrapping_sub(due)) {
                 Ok(gap @ 1..=SILENT_AFTER) if sequence == expected => chunks.push(Chunk::Audio(vec![0; gap])),
                 Ok(gap @ 1..=SILENT_AFTER) => chunks.push(Chunk::Lost(gap)),

@@ -1,4 +1,4 @@
-//! The modem's loop: connects the link to a T.30 terminal, over audio or T.38.
+//! The modem's main loop: connects the IPC link to a T.30 terminal, over audio or T.38.
 //!
 //! A receiver reports a complete fax before it confirms the last page, and pauses until the fax is stored. So a sender
 //! never sees success for a fax that a node failure can still lose.
@@ -80,6 +80,8 @@ pub(super) fn run(
             is_too_long = pages > limits::PAGES_MAX || convert::is_too_large(INPUT);
         }
         if session.phase == Phase::Transfer && session.terminal.is_confirmed() && !is_too_long {
+            // The receiver's confirmation is only queued so far. `Storing` holds it back until the daemon has stored
+            // the fax.
             session.phase = if sends { Phase::Release } else { Phase::Storing };
             publish(library, session.terminal.report(), sends)?;
         }
@@ -90,6 +92,7 @@ pub(super) fn run(
     session.terminal.terminate();
     let mut report = session.terminal.report();
     if is_too_long {
+        // Drop the page that exceeded the limit.
         report.pages -= 1;
         report.error = Some("the fax exceeds the page or size limit".to_owned());
     }
@@ -110,13 +113,15 @@ impl Session<'_> {
         matches!(self.transport, Transport::T38(_)) == t38.is_some()
     }
 
-    /// Send errors are packet loss, which T.30 deals with.
+    /// Send errors are ignored: T.30 handles them as packet loss.
     fn handle(&mut self, message: Message<'_>) {
         let is_running = self.phase != Phase::Storing;
         match (message, &mut self.transport) {
             (Message::Stored, _) if !is_running => self.phase = Phase::Release,
             (Message::Tick(samples), Transport::Audio(reorder)) => {
                 let mut frame = vec![0; samples.into()];
+                // While the fax is being stored, the T.30 clock is stopped and the line carries silence, so the
+                // confirmation is not sent yet.
                 if is_running {
                     self.terminal.transmit_audio(&mut frame);
                     demodulate(&mut self.terminal, reorder.tick(samples.into()));
@@ -129,6 +134,7 @@ impl Session<'_> {
             (Message::Tick(samples), Transport::T38(udptl)) if is_running => {
                 for (packet, repeats) in self.terminal.transmit_ifp(samples) {
                     let datagram = udptl.encode(packet);
+                    // The copies share one sequence number, so the far end discards the duplicates.
                     for _ in 0..repeats.clamp(1, 3) {
                         let _ = Message::Udptl(&datagram).send(&self.link);
                     }

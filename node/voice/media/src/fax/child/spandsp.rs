@@ -26,7 +26,7 @@ const V29: c_int = 0x02;
 const V17: c_int = 0x04;
 const MH_MR_MMR: c_int = 0x0E;
 
-/// What the callbacks have seen.
+/// State recorded by the callbacks.
 #[derive(Default)]
 struct Observed {
     /// IFP packets to send, each with its repeat count.
@@ -37,7 +37,7 @@ struct Observed {
     completion: Cell<Option<c_int>>,
 }
 
-/// One T.30 session. `front` and `t30` are valid until it is dropped, which all `unsafe` blocks rely on.
+/// One T.30 session. `front_end` and `t30` are valid until it is dropped, which all `unsafe` blocks rely on.
 pub(super) struct Terminal<'l> {
     library: &'l Library,
     front: Handle,
@@ -63,7 +63,7 @@ impl<'l> Terminal<'l> {
         };
         let [file, station_id, header] =
             [INPUT, &settings.station_id, &settings.header].map(|text| CString::new(text).unwrap_or_default());
-        // SAFETY: the library allocates the terminal and copies the strings. `observed` outlives the terminal.
+        // SAFETY: the library allocates the terminal and copies the strings. `state` outlives the terminal.
         unsafe {
             let (front, t30_of) = match t38 {
                 Some(_) => (
@@ -98,14 +98,14 @@ impl<'l> Terminal<'l> {
         unsafe { (self.library.fax_rx)(self.front, samples.as_mut_ptr(), length(samples.len())) };
     }
 
-    /// Keeps the demodulator in step across lost samples; silence would look like the end of the carrier.
+    /// Keeps the demodulator in sync across lost samples; silence would look like carrier loss.
     pub(super) fn conceal_loss(&mut self, samples: usize) {
         assert!(!self.is_t38);
         // SAFETY: an audio terminal.
         unsafe { (self.library.fax_rx_fillin)(self.front, length(samples)) };
     }
 
-    /// Overwrites as much of `frame` as there is signal.
+    /// Fills `frame` with the modem's output; samples beyond the end of the signal are left unchanged.
     pub(super) fn transmit_audio(&mut self, frame: &mut [i16]) {
         assert!(!self.is_t38);
         // SAFETY: an audio terminal, and a buffer with its length.

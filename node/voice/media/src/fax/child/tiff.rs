@@ -80,7 +80,7 @@ impl<'l> Tiff<'l> {
         fits.then_some(Geometry { width, height, x_dpi, y_dpi })
     }
 
-    /// The bits of a plain bilevel page; `None` also for any other.
+    /// The bits of a plain bilevel page; `None` for other page formats too.
     pub(super) fn bilevel(&mut self) -> Option<Vec<u8>> {
         let geometry = self.geometry()?;
         let row_bytes = geometry.width.div_ceil(8);

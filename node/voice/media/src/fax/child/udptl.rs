@@ -51,7 +51,9 @@ impl Udptl {
             return None;
         }
         let mut packets = vec![(sequence, read_packet(&mut rest)?)];
+        // The top bit selects FEC instead of redundancy.
         if rest.split_off_first()? & 0x80 == 0 {
+            // Redundant packets that have already been delivered must not reach the terminal twice.
             let missing = sequence.wrapping_sub(self.expected);
             for age in 1..=read_length(&mut rest)?.min(missing) {
                 packets.push((sequence.wrapping_sub(age), read_packet(&mut rest)?));

@@ -1,5 +1,4 @@
-//! Changed packets, reports, checks of the way and handshakes at the ports of legs: none of them ends a thread of
-//! the engine, and none leaves anything behind.
+//! Mutation fuzzing of RTP, RTCP, STUN and DTLS on a leg's ports: no engine thread may panic, and no memory may leak.
 
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
@@ -15,20 +14,20 @@ use strowger_media::{Codec, Engine, LegKey, LegMedia, WebRtcParams};
 
 use crate::common::{PATIENCE, Phone, engine, local};
 
-/// Packets of sound and reports, checks, and datagrams of handshakes. Signalling has the rest of a million
+/// Datagram counts for RTP with RTCP, STUN and DTLS. SIP fuzzing makes up the rest of a million
 /// (`node/voice/sip/tests/sip/parser.rs`).
 const SOUND: usize = 200_000;
 const CHECKS: usize = 80_000;
 const HANDSHAKES: usize = 20_000;
-/// So many datagrams fit into the memory of a socket.
+/// Datagrams that fit in a socket's receive buffer.
 const TOGETHER: usize = 50;
-/// A leg gives up after some failed handshakes, and another one is opened.
+/// DTLS datagrams per leg, since a leg gives up after a few failed handshakes.
 const OF_ONE_LEG: usize = 10;
-/// Memory that the engine may have more at the end than after a tenth of the work, in KiB.
+/// Allowed memory growth between the first tenth of the run and its end, in KiB.
 const GROWTH_MAX: u64 = 30_000;
 const PASSWORD: &str = "a-password-of-24-letters";
 
-/// Numbers that are the same in each run (SplitMix64).
+/// A deterministic generator (SplitMix64).
 struct Dice(u64);
 
 impl Dice {
@@ -41,7 +40,7 @@ impl Dice {
         wide % end.max(1)
     }
 
-    /// One of these datagrams with a few changes.
+    /// A random seed datagram with a few mutations.
     fn changed(&mut self, of: &[Vec<u8>]) -> Vec<u8> {
         let mut bytes = of[self.below(of.len())].clone();
         for _ in 0..=self.below(6) {
@@ -61,14 +60,14 @@ impl Dice {
     }
 }
 
-/// The code that proves a password (RFC 8489 §14.5).
+/// HMAC-SHA1 for MESSAGE-INTEGRITY (RFC 8489 §14.5).
 fn code(key: &[u8], parts: &[&[u8]]) -> [u8; 20] {
     let mut mac = Hmac::<Sha1>::new_from_slice(key).expect("a key of any length");
     parts.iter().for_each(|part| mac.update(part));
     mac.finalize().into_bytes().into()
 }
 
-/// A check of the way, as the browser of the leg sends it.
+/// A valid ICE connectivity check for the leg.
 fn check() -> Vec<u8> {
     let check = StunMessage::binding_request("here:there", TransId::new(), true, 1, 1, true);
     let mut buffer = [0; 300];
@@ -76,7 +75,7 @@ fn check() -> Vec<u8> {
     buffer[..length.expect("room")].to_vec()
 }
 
-/// Memory of this process, in KiB.
+/// This process's resident memory, in KiB.
 fn resident_kib() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").expect("Linux has it");
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
@@ -84,7 +83,7 @@ fn resident_kib() -> u64 {
     word.and_then(|word| word.parse().ok()).expect("a number")
 }
 
-/// Waits until the engine has taken everything that came to a port.
+/// Waits until the engine has drained a port's receive queue.
 fn wait_until_read(port: u16) {
     let give_up = Instant::now() + PATIENCE;
     let own = format!(":{port:04X}");
@@ -103,7 +102,7 @@ fn wait_until_read(port: u16) {
     }
 }
 
-/// Sends changed datagrams to a port, as many at a time as it can hold.
+/// Sends mutated datagrams to a port, in bursts that fit its receive buffer.
 fn send(dice: &mut Dice, of: &[Vec<u8>], count: usize, socket: &UdpSocket, to: SocketAddr) {
     for place in 0..count {
         socket.send_to(&dice.changed(of), to).expect("sends");
@@ -133,7 +132,7 @@ impl Browser {
         }
     }
 
-    /// Opens a leg for this browser, and checks the way to it. Returns its address.
+    /// Opens a leg for this browser and completes ICE. Returns its address.
     fn join(&self, engine: &Engine, leg: LegKey) -> SocketAddr {
         let open = engine.open(leg, local(1)).expect("opens");
         let agreed = WebRtcParams {
@@ -166,7 +165,7 @@ impl Browser {
         panic!("no STUN response from {to}");
     }
 
-    /// Shakes hands, and returns the datagrams that this takes.
+    /// Runs the DTLS handshake and returns the datagrams sent.
     fn shakes(&self, to: SocketAddr) -> Vec<Vec<u8>> {
         let config = Arc::new(Config::builder().build().expect("usual settings"));
         let mut dtls = Dtls::new_12(config, self.certificate.clone(), Instant::now());
@@ -190,7 +189,7 @@ impl Browser {
             }
             let mut buffer = [0; 2_000];
             let length = self.socket.recv(&mut buffer).expect("it goes on");
-            // Answers to checks may still come.
+            // STUN responses may still arrive.
             if (20..=63).contains(&buffer[0]) {
                 dtls.handle_timeout(Instant::now()).expect("goes on");
                 dtls.handle_packet(&buffer[..length]).expect("fits");
@@ -199,7 +198,7 @@ impl Browser {
     }
 }
 
-/// Sound, a key, and a packet with everything that a header can have; then reports of both kinds.
+/// Seeds: audio, DTMF and RTP with every header option; then sender and receiver reports.
 fn packets() -> [Vec<Vec<u8>>; 2] {
     let head = |kind: u8| vec![0x80, kind, 0, 1, 0, 0, 0, 160, 0, 0, 0xab, 0xcd];
     let sound = [head(0), vec![0x55; 160]].concat();
@@ -207,7 +206,7 @@ fn packets() -> [Vec<Vec<u8>>; 2] {
     let mut full = [head(0), vec![1, 2, 3, 4, 0xbe, 0xde, 0, 1, 0x10, 7, 0, 0]].concat();
     full.extend([0x55; 156]);
     full.extend([0, 0, 0, 4]);
-    // One source, an extension, and padding.
+    // One CSRC, an extension and padding.
     full[0] = 0xb1;
     let own: [u8; 4] = [0, 0, 0xab, 0xcd];
     let mut sent = [&[0x81, 200, 0, 12][..], &own, &[7; 20], &own, &[3; 20]].concat();
@@ -227,7 +226,7 @@ fn changed_datagrams_end_nothing_and_leave_nothing() {
     }));
     let mut dice = Dice(1);
     let (engine, events) = engine(31_200..=31_299, 1);
-    // Their codecs differ, so that sound is decoded and not only passed on.
+    // Different codecs, so that audio is decoded rather than just relayed.
     let caller = Phone::join(&engine, 1, local(1), Codec::Pcmu);
     let called = Phone::join(&engine, 2, local(1), Codec::G722);
     engine.bridge(caller.leg, called.leg).expect("bridges");
@@ -251,12 +250,12 @@ fn changed_datagrams_end_nothing_and_leave_nothing() {
     send(&mut dice, &checks, CHECKS, &browser.socket, at);
     println!("{CHECKS} checks of the way");
 
-    // Some of them looked like handshakes, of which a leg takes only a few.
+    // Some of those looked like DTLS, and a leg allows only a few handshakes, so use a new leg.
     let flights = browser.shakes(browser.join(&engine, LegKey(4)));
     for number in 0..HANDSHAKES / OF_ONE_LEG {
         let leg = LegKey(100 + u128::try_from(number).expect("small"));
         let at = browser.join(&engine, leg);
-        // The first message is as it should be, so that later ones are looked at.
+        // A valid first flight, so that the later ones get parsed.
         browser.socket.send_to(&flights[0], at).expect("sends");
         send(&mut dice, &flights, OF_ONE_LEG, &browser.socket, at);
         engine.close(leg).expect("open");

@@ -1,4 +1,4 @@
-//! Phones that talk through an engine. All of them are on one simulated time.
+//! Simulated phones connected through an engine, on a shared virtual time.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::sync::Arc;
@@ -10,14 +10,14 @@ use super::measure::{Ear, Piece, SpeechMeter, ToneMeter};
 use strowger_kit::sound::coder::Coder;
 use strowger_kit::sound::voice::{Clock, PACKET, RATE, SAMPLE_NS, Says};
 
-/// Hosts that no other test has: reports go to the port behind that of the phones.
+/// Addresses that no other test uses, because RTCP goes to the port after the phones' port.
 const PHONES: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 78, 1));
 const SERVICE: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 78, 2));
-/// The longest time that a packet may need from one socket to another.
+/// Timeout for a packet to cross the loopback interface.
 const PATIENCE: Duration = Duration::from_secs(10);
 const RECORDING: RecordingKey = RecordingKey(1);
 
-/// Where sound arrives.
+/// Where audio is measured.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum End {
     Phone(LegKey),
@@ -29,13 +29,13 @@ pub enum End {
 pub struct Hall {
     exchange: SimulatedEngine,
     start: Instant,
-    /// All phones have the same one. The port from which a packet comes says for which phone it is.
+    /// Shared by all phones; a packet's source port identifies its phone.
     socket: UdpSocket,
     phones: Vec<Phone>,
     ears: Vec<(End, Ear)>,
-    /// The speech that phones send, if it is not tones.
+    /// The speech that phones send instead of tones, if any.
     speech: Option<Arc<[i16]>>,
-    /// Packets from all phones and to them.
+    /// Packets sent and received by all phones.
     sent: u64,
     received: u64,
 }
@@ -49,12 +49,12 @@ struct Phone {
     says: Says,
     /// Samples sent so far.
     said: u64,
-    /// The timestamp that comes next.
+    /// The next expected timestamp.
     next: Option<u32>,
 }
 
 impl Hall {
-    /// With speech, only phones to whom an ear listens say something. Without, each sends its tone.
+    /// With speech, only measured phones send it. Without, each phone sends its tone.
     pub fn new(speech: Option<Arc<[i16]>>) -> Self {
         let start = Instant::now();
         let exchange = SimulatedEngine::new(EngineConfig::default(), start);
@@ -76,7 +76,7 @@ impl Hall {
         &self.exchange.engine
     }
 
-    /// Connects a phone whose clock is fast by so many millionths.
+    /// Connects a phone whose clock is fast by `drift_ppm`.
     pub fn join(&mut self, codec: Codec, fast: i64, hz: u16) -> LegKey {
         let number = self.phones.len();
         let leg = LegKey(number as u128);
@@ -88,7 +88,7 @@ impl Hall {
             to: SocketAddr::new(SERVICE, ports.rtp_port),
             codec,
             coder: Coder::new(codec),
-            // Phones begin one after the other, and not at whole milliseconds.
+            // Stagger the phones, off the millisecond grid.
             clock: Clock::new(number as u64 * 1_300_000, fast),
             says: match self.speech {
                 Some(_) => Says::Nothing,
@@ -107,7 +107,7 @@ impl Hall {
         recorder.record(RECORDING, 0, channels).expect("records");
     }
 
-    /// Measures what arrives at an end of that which a phone says.
+    /// Measures a phone's audio at a sink.
     pub fn listen(&mut self, from: LegKey, to: End) {
         let phone = &mut self.phones[from.0 as usize];
         if let Some(speech) = &self.speech {
@@ -121,7 +121,7 @@ impl Hall {
         self.ears.push((to, ear));
     }
 
-    /// Lets so many seconds pass. Returns the ears in their order.
+    /// Runs for `seconds` and returns the meters in order.
     pub fn run(mut self, seconds: u64) -> Vec<Ear> {
         let ms = seconds * 1_000;
         (0..ms).for_each(|ms| self.pass(ms));
@@ -131,7 +131,7 @@ impl Hall {
         self.ears.into_iter().map(|(_, ear)| ear).collect()
     }
 
-    /// Lets a millisecond pass.
+    /// Runs one millisecond.
     fn pass(&mut self, ms: u64) {
         let (now, now_ns) = (self.start + Duration::from_millis(ms), ms * 1_000_000);
         for phone in &mut self.phones {
@@ -147,14 +147,14 @@ impl Hall {
             if totals.packets_received == self.sent {
                 return self.receive(totals.packets_sent, now_ns);
             }
-            // The system may need a moment to deliver what was sent.
+            // The kernel may need a moment to deliver the packets.
             let taken = totals.packets_received;
             let is_over = began.elapsed() > PATIENCE;
             assert!(!is_over, "the engine took {taken} of {} packets", self.sent);
         }
     }
 
-    /// Takes the packets that the engine has sent.
+    /// Receives the packets that the engine has sent.
     fn receive(&mut self, sent: u64, now_ns: u64) {
         let mut bytes = [0; 1_500];
         while self.received < sent {
@@ -170,7 +170,7 @@ impl Hall {
         }
     }
 
-    /// Takes the passages of the recording, as if each packet were heard at its own time.
+    /// Feeds the recording to its meters, as if each frame arrived at its own time.
     fn play_recording(&mut self) {
         let mut end = 0;
         while let Some(passage) = self.exchange.passages.recv_timeout(Duration::ZERO) {
@@ -197,7 +197,7 @@ fn tell(ears: &mut [(End, Ear)], end: End, piece: &Piece<'_>) {
 }
 
 impl Phone {
-    /// The next packet, once its time has come.
+    /// The next packet, if it is due.
     fn say(&mut self, now_ns: u64) -> Option<Vec<u8>> {
         if self.clock.time_of(self.said) > now_ns {
             return None;
@@ -216,7 +216,7 @@ impl Phone {
         Some(packet)
     }
 
-    /// The sound of a packet, and how many samples are missing before it.
+    /// Decodes a packet; also returns how many samples are missing before it.
     fn read(&mut self, packet: &[u8]) -> (Vec<i16>, usize) {
         assert_eq!(packet[1] & 0x7f, self.codec.payload_type());
         let timestamp = u32::from_be_bytes([packet[4], packet[5], packet[6], packet[7]]);
@@ -225,12 +225,12 @@ impl Phone {
         let ahead = timestamp.wrapping_sub(self.next.unwrap_or(timestamp));
         self.next = Some(timestamp.wrapping_add(sound.len() as u32 * steps));
         let lost = u64::from(ahead / steps);
-        // A timestamp that goes back counts as one that is far ahead.
+        // A backward timestamp wraps to a large forward jump.
         assert!(lost < RATE, "the timestamps jump by {lost} samples");
         (sound, lost as usize)
     }
 
-    /// Steps of its timestamps for each sample.
+    /// RTP ticks per sample.
     fn steps(&self) -> u32 {
         self.codec.clock_rate() / RATE as u32
     }

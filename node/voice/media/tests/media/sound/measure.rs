@@ -1,34 +1,33 @@
-//! Measures sound that has arrived against the sound that was sent.
+//! Measures received audio against what was sent.
 
 use std::f64::consts::{PI, TAU};
 use std::sync::Arc;
 
 use strowger_kit::sound::voice::{Clock, RATE, SAMPLE_NS, TONE};
 
-/// Samples of a step, 5 ms. Every tone has whole periods in it.
+/// Samples per 5 ms step, which holds whole periods of every tone.
 const STEP: usize = 40;
-/// Samples and steps of a second.
+/// Samples and steps per second.
 const SECOND: usize = RATE as usize;
 const STEPS: usize = SECOND / STEP;
 const SECOND_NS: u64 = 1_000_000_000;
-/// A tone with less than this part of its size counts as missing.
+/// A tone below this fraction of its amplitude counts as missing.
 const MISSING: f64 = 0.5;
-/// Samples of speech that are compared, 0.4 s, and the longest delay that is found, 0.2 s.
+/// The speech correlation window (0.4 s), and the longest detectable delay (0.2 s), in samples.
 const COMPARED: usize = 3_200;
 const LATE_MAX: usize = 1_600;
-/// Places are first compared with the sum of so many samples as one. Of these, the best ones are
-/// compared exactly.
+/// A coarse search decimates by this factor; its best candidates are then refined exactly.
 const ROUGH: usize = 4;
 const BEST: usize = 8;
-/// The mean size of samples below which nobody speaks.
+/// The RMS level below which speech counts as a pause.
 const PAUSE: f64 = 300.0;
-/// From here on speech is taken for what was said: 1 is the same wave.
+/// Minimum normalised correlation for speech to match; 1 is identical.
 const LIKE: f64 = 0.8;
 
-/// Sound that arrives at once.
+/// A block of received audio.
 pub struct Piece<'a> {
     pub sound: &'a [i16],
-    /// When it arrives.
+    /// Arrival time.
     pub at_ns: u64,
     /// Samples that are missing before it.
     pub lost: usize,
@@ -40,7 +39,7 @@ impl Piece<'_> {
     }
 }
 
-/// Measures one phone's sound at one end.
+/// Measures one phone's audio at one sink.
 pub enum Ear {
     Tone(ToneMeter),
     Speech(SpeechMeter),
@@ -55,7 +54,7 @@ impl Ear {
     }
 }
 
-/// An amount of a frequency, with its phase.
+/// Amplitude and phase of one frequency.
 #[derive(Clone, Copy, Default)]
 struct Phasor {
     re: f64,
@@ -68,47 +67,47 @@ impl Phasor {
         self.im += wave.im * sample;
     }
 
-    /// The size of a tone that so many samples have, as a part of the one that was sent.
+    /// The tone's amplitude over `samples`, relative to the amplitude sent.
     fn size(self, samples: usize) -> f64 {
         2.0 * self.re.hypot(self.im) / (samples as f64 * TONE)
     }
 }
 
-/// Measures a tone second by second, but for the first one, in which codecs and buffers begin.
+/// Measures a tone second by second, skipping the first while codecs and buffers settle.
 pub struct ToneMeter {
-    /// A second of the tone, and the same with edges that fade, so that other tones do not count.
+    /// One second of the reference tone, plain and Hann-windowed to reject other tones.
     wave: Vec<Phasor>,
     faded: Vec<Phasor>,
-    /// The tone in the present second: in steps, and as a whole.
+    /// The tone in the current second: per step, and overall.
     steps: Vec<Phasor>,
     whole: Phasor,
     has_begun: bool,
-    /// Steps in a row without the tone, and the most of them.
+    /// Consecutive steps without the tone, and their maximum.
     missing: usize,
     missing_most: usize,
-    /// When the sound so far ends, and the longest time without any.
+    /// The end of the audio so far, and the longest wait for more.
     end_ns: u64,
     wait_ns: u64,
     seconds: Vec<Second>,
 }
 
-/// The tone in a second.
+/// Measurements for one second.
 struct Second {
     level_db: f64,
     off_hz: f64,
     whole: f64,
 }
 
-/// A tone at the end of its way.
+/// Measurements of a received tone.
 pub struct ToneHeard {
-    /// The level against what was sent, in the second in which it was most different.
+    /// The level relative to what was sent, in the worst second.
     pub level_db: f64,
-    /// The difference in frequency: that of most seconds, and the largest.
+    /// The frequency offset: median and maximum.
     pub off_hz: f64,
     pub off_hz_most: f64,
     /// The longest gap.
     pub gap_ms: f64,
-    /// The most that a second as a whole had of just this frequency.
+    /// The highest level of exactly this frequency in any second.
     pub trace_db: f64,
 }
 
@@ -174,7 +173,7 @@ impl ToneMeter {
         }
         let squares = steps.iter().map(|step| step.size(STEP).powi(2));
         let power = squares.sum::<f64>() / STEPS as f64;
-        // A frequency that is higher turns the phase on from step to step.
+        // A frequency offset rotates the phase from step to step.
         let mut turn = Phasor::default();
         for pair in steps.windows(2) {
             let [before, after] = [pair[0], pair[1]];
@@ -188,7 +187,7 @@ impl ToneMeter {
         });
     }
 
-    /// The tone so far, which must have lasted for two seconds.
+    /// The results so far; needs at least two seconds of audio.
     pub fn heard(&self) -> ToneHeard {
         let levels = self.seconds.iter().map(|second| second.level_db);
         let level = levels.max_by(|one, other| one.abs().total_cmp(&other.abs()));
@@ -205,24 +204,24 @@ impl ToneMeter {
     }
 }
 
-/// Finds out each second how late speech is, by the place at which it is most like what was said.
+/// Measures the delay of speech every second, by cross-correlation with the reference.
 pub struct SpeechMeter {
     said: Arc<[i16]>,
     clock: Clock,
-    /// The last samples that arrived.
+    /// The most recently received samples.
     heard: Vec<i16>,
     next_ns: u64,
-    /// Delays in ms, and how often the speech was like nothing that was said.
+    /// Delays in ms, and the number of seconds without a match.
     delays: Vec<f64>,
     unclear: usize,
 }
 
-/// Speech at the end of its way.
+/// Measurements of received speech.
 pub struct SpeechHeard {
-    /// The delay of most seconds, and the largest.
+    /// The median and maximum delay.
     pub delay_ms: f64,
     pub delay_ms_most: f64,
-    /// The part of the seconds in which the speech was not like what was said.
+    /// The fraction of seconds that did not match the reference.
     pub unclear: f64,
 }
 
@@ -242,7 +241,7 @@ impl SpeechMeter {
         }
     }
 
-    /// Compares the last samples, which end at this time, with those said until then.
+    /// Correlates the latest samples, which end at `end_ns`, with the reference sent until then.
     fn compare(&mut self, end_ns: u64) {
         let said = self.clock.samples_at(end_ns) as usize;
         let first = said - COMPARED - LATE_MAX;
@@ -262,7 +261,7 @@ impl SpeechMeter {
         self.delays.push(end_ns.saturating_sub(end) as f64 / 1e6);
     }
 
-    /// The speech so far.
+    /// The results so far.
     pub fn heard(&self) -> SpeechHeard {
         let all = self.delays.len() + self.unclear;
         SpeechHeard {
@@ -273,10 +272,10 @@ impl SpeechMeter {
     }
 }
 
-/// A place in what was said.
+/// A candidate position in the reference.
 struct Found {
     place: usize,
-    /// How much of the size of what was heard it explains.
+    /// Cross-correlation, normalised by the reference's energy.
     likeness: f64,
 }
 
@@ -292,7 +291,7 @@ impl Found {
     }
 }
 
-/// The place at which what was said is most like what was heard.
+/// The offset at which the reference best matches the received audio.
 fn find(heard: &[f64], said: &[f64]) -> Found {
     let (few, many) = (rough(heard), rough(said));
     let places = 0..=many.len() - few.len();
@@ -331,7 +330,7 @@ mod tests {
     use super::*;
     use strowger_kit::sound::voice::{PACKET, Says, announcements};
 
-    /// Gives four seconds of a sound to a meter, in packets that come without delay.
+    /// Feeds four seconds of audio to a meter, in packets without delay.
     fn play(sound: impl Fn(u64) -> i16, ear: &mut Ear) {
         for packet in 0..200 {
             let first = packet * PACKET;
@@ -340,7 +339,7 @@ mod tests {
         }
     }
 
-    /// Measures a tone of 1,000 Hz in another one whose samples are changed.
+    /// Measures the 1,000 Hz component of a tone at `hz`, altered by `change`.
     fn tone(hz: u16, change: impl Fn(u64, i16) -> i16) -> ToneHeard {
         let (says, mut ear) = (Says::Tone(hz), Ear::Tone(ToneMeter::new(1_000)));
         play(|at| change(at, says.sample(at, RATE)), &mut ear);
@@ -350,7 +349,7 @@ mod tests {
         }
     }
 
-    /// Measures announcements whose samples are replaced.
+    /// Measures the speech prompts, altered by `sample`.
     fn speech(sample: impl Fn(&[i16], usize) -> i16) -> SpeechHeard {
         let said = announcements();
         let meter = SpeechMeter::new(Arc::clone(&said), Clock::new(0, 0));

@@ -1,4 +1,4 @@
-//! All ways that sound takes through the engine, and how good it must be at their ends.
+//! Every audio path through the engine, and its quality limits.
 
 use std::sync::Arc;
 
@@ -8,31 +8,31 @@ use super::hall::{End, Hall};
 use super::measure::{Ear, SpeechHeard, ToneHeard};
 use strowger_kit::sound::voice::announcements;
 
-/// In a direct comparison, people notice a difference in loudness from about 1 dB on.
+/// The just-noticeable difference in loudness is about 1 dB.
 const LEVEL_DB: f64 = 1.0;
-/// People notice a difference in pitch from 2 or 3 Hz on.
+/// The just-noticeable difference in pitch is 2 to 3 Hz.
 const OFF_HZ: f64 = 1.0;
-/// The mixer follows the clock of a phone by making packets a sample longer or shorter. For some
-/// seconds every few minutes, a tone of 1,000 Hz is then off by 6 Hz, a tenth of a semitone.
+/// The mixer tracks a phone's clock by stretching packets by one sample. For a few seconds every few minutes, a 1,000
+/// Hz tone is then off by 6 Hz, a tenth of a semitone.
 const OFF_HZ_MOST: f64 = 8.0;
-/// A quarter of a packet, the shortest gap that is measured. Nothing is lost on the way here, so a
-/// single missing packet is a fault.
+/// A quarter of a packet, the shortest measurable gap. The test network is lossless, so a single missing packet is a
+/// failure.
 const GAP_MS: f64 = 5.0;
-/// Sound that is relayed waits for nothing. Opus needs 7 ms, and G.722 some 3 ms.
+/// Relayed audio is not buffered. Opus adds 7 ms, and G.722 about 3 ms.
 const RELAYED_MS: f64 = 20.0;
-/// Up to 150 ms from mouth to ear disturb nobody (ITU-T G.114). The mixer may need half of them, so
-/// that the other half is left to the phones and the network.
+/// A mouth-to-ear delay of up to 150 ms is acceptable (ITU-T G.114). The mixer may use half, leaving the rest to the
+/// phones and the network.
 const MIXED_MS: f64 = 75.0;
 /// Far below the noise that G.711 adds to a voice, which is at −38 dB.
 const TRACE_DB: f64 = -60.0;
-/// The part of the seconds in which speech need not be found again. While the mixer follows a
-/// clock, no delay fits all that is compared.
+/// The fraction of seconds in which speech may fail to match. While the mixer tracks clock drift, no single delay fits
+/// the whole window.
 const UNCLEAR: f64 = 0.05;
 
-/// Millionths by which the clocks of some phones are fast, and of others slow.
+/// Some phones' clocks are fast by this much, and others slow.
 const FAST: i64 = 50;
 
-/// A way from a phone to an end.
+/// An audio path from a phone to a sink.
 struct Way {
     name: &'static str,
     from: LegKey,
@@ -41,12 +41,12 @@ struct Way {
 }
 
 enum Wanted {
-    /// The sound, at most so many milliseconds later.
+    /// The audio, with at most this delay in milliseconds.
     Sound(f64),
     Nothing,
 }
 
-/// Connects phones in every way. The clocks of two that hear each other differ by 100 millionths.
+/// Sets up every path. The clocks at the two ends of a path differ by 100 ppm.
 fn connect(hall: &mut Hall) -> Vec<Way> {
     let mut ways = Vec::new();
     let mut add = |name, from, to, wanted| {
@@ -101,7 +101,7 @@ fn connect(hall: &mut Hall) -> Vec<Way> {
     ways
 }
 
-/// Lets so many seconds pass with tones, or with speech, on every way.
+/// Runs every path for `seconds`, with tones or with speech.
 fn hear(seconds: u64, speech: Option<Arc<[i16]>>) -> (Vec<Way>, Vec<Ear>) {
     let mut hall = Hall::new(speech);
     let ways = connect(&mut hall);
@@ -111,7 +111,7 @@ fn hear(seconds: u64, speech: Option<Arc<[i16]>>) -> (Vec<Way>, Vec<Ear>) {
     (ways, hall.run(seconds))
 }
 
-/// Prints how tones and speech arrived, and fails if anything is not good enough.
+/// Prints the measurements, and fails if any exceeds its limit.
 fn judge(seconds: u64) {
     let ((ways, tones), (_, speech)) = std::thread::scope(|scope| {
         let speech = scope.spawn(|| hear(seconds, Some(announcements())));
@@ -147,10 +147,10 @@ fn judge(seconds: u64) {
     assert!(faults.is_empty(), "{faults:#?}");
 }
 
-/// A figure: its name, the value that was found, and the largest that is good.
+/// A metric's name, measured value and maximum.
 struct Limit(&'static str, f64, f64);
 
-/// Prints the line of a way, and says what it must keep.
+/// Prints a path's table row and returns its limits.
 fn compare(name: &str, tone: &ToneHeard, speech: &SpeechHeard, late_ms: f64) -> Vec<Limit> {
     println!(
         "| {name} | {:+.2} | {:.2} / {:.2} | {:.0} | {:.1} / {:.1} |",

@@ -1,10 +1,10 @@
-//! Offers as phones write them, and sessions with encrypted sound.
+//! SDES negotiation tests with offers from real phones.
 
 use super::super::{Direction, T38Params, accept_answer, answer, offer, parse};
 use super::*;
 use strowger_types::codec::Codec;
 
-/// The text of a key of so many bytes.
+/// A base64 key of this many bytes.
 fn key(bytes: usize) -> String {
     BASE64.encode(vec![7; bytes])
 }
@@ -32,7 +32,7 @@ fn required() -> LocalMedia {
     local(SrtpPolicy::Required(LocalSrtpKeys::draw()))
 }
 
-/// The description of a phone with these lines.
+/// A phone's SDP with these lines.
 fn phone(lines: &[&str]) -> String {
     let head = "v=0\r\no=- 1 1 IN IP4 192.0.2.1\r\ns=-\r\nc=IN IP4 192.0.2.1\r\nt=0 0\r\n";
     let lines: String = lines.iter().map(|line| format!("{line}\r\n")).collect();
@@ -103,7 +103,7 @@ fn an_answer_has_one_key_in_the_terms_of_the_offer() {
         let own: Vec<_> = ours.crypto.iter().map(|own| (own.tag, own.key)).collect();
         assert_eq!(own, [(4, keys.ours)]);
     }
-    // One of two sections is taken.
+    // Only one of two sections is accepted.
     let sections = ["m=audio 4000 RTP/AVP 8", "m=audio 4002 RTP/SAVP 8", &line];
     let answered = answer(&phone(&sections), &wanted()).expect("fits");
     let sdp = parse(&answered.sdp).expect("ours");
@@ -126,7 +126,7 @@ fn both_sides_agree_on_the_same_two_keys() {
         assert_eq!((here.ours, here.theirs), (there.theirs, there.ours));
         assert_eq!(here.ours.suite(), Suite::Gcm256);
         assert_ne!(here.ours, here.theirs);
-        // The same again, as a session is refreshed.
+        // A session refresh repeats the same offer.
         assert_eq!(offer(&ours), first);
     }
 }
@@ -156,7 +156,7 @@ fn our_key_stays_while_theirs_changes() {
     let mut ours = required();
     let first = answer(&with(1, "a=sendrecv"), &ours).expect("fits");
     ours.previous = Some(first.sdp.clone());
-    // Another node goes on with the leg: it has our last description, and has drawn other keys.
+    // Another node takes over the leg: it has our last SDP, but freshly generated keys.
     ours.protection = SrtpPolicy::Required(LocalSrtpKeys::draw());
     let held = answer(&with(1, "a=sendonly"), &ours).expect("fits");
     assert_eq!(held.srtp, first.srtp);
@@ -164,7 +164,7 @@ fn our_key_stays_while_theirs_changes() {
     let (before, now) = (first.srtp.expect("one"), anew.srtp.expect("one"));
     assert_eq!(now.ours, before.ours);
     assert_ne!(now.theirs, before.theirs);
-    // Our own offers have that key and no other.
+    // Our own offers carry only that key.
     let again = offer(&ours);
     assert_eq!(again.matches("a=crypto:").count(), 1, "{again}");
     assert!(again.contains("RTP/SAVP") && again.contains(&BASE64.encode(now.ours.as_bytes())));
@@ -177,7 +177,7 @@ fn fax_takes_the_place_only_of_sound_that_may_be_clear() {
         let with_fax = LocalMedia { fax: Some(T38Params::default()), previous: Some(offer(&ours)), ..ours };
         let answered = answer(&fax, &with_fax);
         assert_eq!(answered.is_ok(), expected);
-        // Behind it the sound is encrypted again.
+        // After the fax, audio is encrypted again.
         if let Ok(answered) = answered {
             let back = LocalMedia { fax: None, previous: Some(answered.sdp), ..with_fax };
             assert_eq!(offer(&back).matches("a=crypto:").count(), 3);

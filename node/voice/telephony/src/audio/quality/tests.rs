@@ -1,10 +1,10 @@
-//! Far ends that are missed, and figures made of counts.
+//! Silence detection, and statistics derived from RTP counters.
 
 use super::*;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// A leg that hears another one from `now` on.
+/// A monitor for a leg that is bridged to another from `now` on.
 fn talking(now: Instant) -> LegAudioMonitor {
     let mut sound = LegAudioMonitor::default();
     sound.set_audio(&Audio::Bridge(LegId(2)), now);
@@ -15,7 +15,7 @@ fn talking(now: Instant) -> LegAudioMonitor {
 fn a_far_end_is_missed_after_two_seconds_of_talk() {
     let began = Instant::now();
     let mut sound = talking(began);
-    // Nothing comes while the other phone still rings.
+    // No RTP arrives while the other phone is still ringing.
     sound.on_rtp_stopped(2 * SECOND, 0, began);
     sound.check_no_audio(false, began + SECOND);
     sound.check_no_audio(true, began + 2 * SECOND);
@@ -95,7 +95,7 @@ fn counts_become_figures_of_both_directions() {
     assert!(sound.take_update(now).is_some_and(|live| !live.hears_nothing));
     assert_eq!(sound.take_update(now), None, "it is told once");
 
-    // The phone goes on reporting, and none of our packets has arrived.
+    // The phone still sends RTCP reports, but has received none of our packets.
     stats.sent_when_reported += 250;
     stats.remote_reports = 3;
     assert_eq!(sound.measure(&stats), None, "and nothing has come from it");
@@ -150,7 +150,7 @@ fn sound_that_begins_after_a_report_is_not_lost() {
         ..LegStats::default()
     };
     sound.measure(&stats);
-    // The phone reports during a hold, and its party is back before the next measurement.
+    // The phone reports while on hold, and the call resumes before the next measurement.
     (stats.remote_reports, stats.packets_sent) = (2, 450);
     sound.measure(&stats);
     assert!(!sound.hears_nothing);

@@ -1,4 +1,4 @@
-//! A session that ends at the fax modem: our T.38 parameters, and keeping the modem on the agreed transport.
+//! Sessions terminated by the fax modem: our T.38 parameters, and keeping the modem on the negotiated transport.
 
 use std::os::unix::net::UnixDatagram;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use super::{MediaSession, Offer, shared_codecs};
 const BIT_RATE: u16 = 14_400;
 const DATAGRAM_BYTES: u16 = 400;
 
-/// Dropping it with the session tells the modem that the call has ended.
+/// Dropped with the session, which signals the hangup to the modem.
 #[derive(Debug)]
 pub(super) struct ModemLink(Arc<UnixDatagram>);
 
@@ -67,7 +67,7 @@ impl MediaSession {
         self.update_modem();
     }
 
-    /// The modem ignores a repetition, so a session refresh does not disturb it.
+    /// The modem ignores an unchanged transport, so a session refresh does not disturb it.
     pub(super) fn update_modem(&self) {
         let (Some(ModemLink(link)), Some(agreed)) = (&self.modem, &self.agreed) else {
             return;

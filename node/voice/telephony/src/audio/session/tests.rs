@@ -1,4 +1,4 @@
-//! Offers and answers of sessions, also of resumed ones.
+//! Offer/answer for new and resumed sessions.
 
 use std::net::Ipv4Addr;
 
@@ -37,7 +37,7 @@ fn session(engine: &Engine, codecs: &[Codec]) -> MediaSession {
     MediaSession::open(engine, LegId(1), place, far, codecs.to_vec()).expect("opens")
 }
 
-/// The description of a phone that has these payload types.
+/// The SDP of a phone with these payload types.
 fn phone(formats: &str) -> String {
     format!(
         "v=0\r\no=- 1 1 IN IP4 127.0.0.9\r\ns=-\r\nc=IN IP4 127.0.0.9\r\nt=0 0\r\n\
@@ -97,7 +97,7 @@ fn codec_stays_through_changes_and_a_takeover() {
     let mut before = session(&engine, &[W, A]);
     assert!(before.offer().contains("RTP/AVP 9 8 0 "));
     before.accept_answer(&engine, &phone("9 0")).expect("fits");
-    // The phone offers the same in another order, and we answer with the codec in force.
+    // The phone re-offers the same codecs in another order, and we answer with the active one.
     assert!(before.stage_offer(&phone("0 9")).expect("fits"));
     before.commit_offer(&engine).expect("an answer");
     assert_eq!(before.codecs(), [W, A, U]);
@@ -107,7 +107,7 @@ fn codec_stays_through_changes_and_a_takeover() {
     let after = MediaSession::resume(&engine, LegId(2), &terms(), far, &heard, false);
     let mut after = after.expect("resumes");
     assert_eq!(after.codec(), W);
-    // The phone changes to G.711. From then on we do not offer G.722 any more, but take it.
+    // The phone switches to G.711. From then on we no longer offer G.722, but still accept it.
     assert!(!after.stage_offer(&phone("0")).expect("fits"));
     assert_eq!(after.codec(), U);
     after.commit_offer(&engine).expect("an answer");

@@ -1,14 +1,12 @@
-//! The part of a session that only browsers have: the credentials with which they check the way to us, and the
-//! keys of the sound.
+//! The WebRTC-specific part of a session: ICE credentials and DTLS-SRTP keys.
 //!
-//! Another node goes on with both when ours dies. The credentials stand in the descriptions that the leg's
-//! row has anyway, and the keys are added to them when the handshake is over. So the browser notices no more
-//! than a short gap: its next packet and its next check are answered at the same address.
-//! If it had to find the way anew, that would wait for its signalling, whose connection has ended with the
-//! node.
+//! Both survive a failover. The credentials are in the SDP that the leg's row stores anyway, and the keys are added
+//! when the handshake completes. The browser therefore notices only a short gap: its next packet and connectivity check
+//! are handled at the same address. An ICE restart would have to wait for signalling, whose connection was lost with
+//! the node.
 //!
-//! Without the keys, because the node died during the handshake, the browser is offered another way and shakes
-//! hands again.
+//! If the node failed during the handshake there are no keys, so the browser is offered an ICE restart and repeats the
+//! handshake.
 
 use strowger_media::{Engine, WebRtcParams, webrtc};
 use strowger_model::srtp::SrtpKeys;
@@ -17,27 +15,27 @@ use strowger_sip::sdp::{self, LocalMedia, Media, NegotiatedMedia, WebRtcAttribut
 use super::MediaSession;
 use crate::audio::playback::leg_key;
 
-/// Our side of a way that no browser knows yet. `None` if this process can make no certificate.
+/// Fresh ICE credentials with our fingerprint. `None` if this process cannot generate a certificate.
 fn own_side() -> Option<WebRtcAttributes> {
     let name = hex::encode(rand::random::<[u8; 4]>());
     let password = hex::encode(rand::random::<[u8; 16]>());
     Some(WebRtcAttributes::new(name, password, webrtc::fingerprint()?))
 }
 
-/// Another way with the same certificate. That stays as long as the keys do (RFC 8842 §5.5).
+/// New ICE credentials with the same certificate, which must not change while the keys are in use (RFC 8842 §5.5).
 fn other_way(before: Option<WebRtcAttributes>) -> Option<WebRtcAttributes> {
     let (before, new) = before.zip(own_side())?;
     Some(WebRtcAttributes { name: new.name, password: new.password, ..before })
 }
 
 impl MediaSession {
-    /// The far end is a browser, and gets an offer for one.
+    /// Marks the far end as a browser, so that it gets a WebRTC offer.
     pub fn enable_webrtc(&mut self) {
         self.local.web = own_side();
     }
 
-    /// Our side for an answer to this offer. The credentials are new for a browser that was not in this session
-    /// before, and for one that seeks another way.
+    /// Our side for an answer to this offer. A browser that is new to the session, or restarts ICE, gets new
+    /// credentials.
     pub(super) fn local_media_for(&self, offer: &str, ours: LocalMedia) -> LocalMedia {
         let Some(theirs) = sdp::parse_webrtc(offer) else {
             return ours;
@@ -52,7 +50,7 @@ impl MediaSession {
         LocalMedia { web, ..ours }
     }
 
-    /// Tells the engine what was agreed with a browser.
+    /// Configures the engine with the negotiated WebRTC parameters.
     pub(super) fn apply_webrtc(&mut self, engine: &Engine, answered: &NegotiatedMedia) {
         let Some(both) = &answered.web else {
             return;
@@ -60,6 +58,7 @@ impl MediaSession {
         let fingerprint = both.theirs.fingerprint;
         let agreed = self.agreed.as_ref();
         let before = agreed.and_then(|agreed| agreed.web.as_ref());
+        // A new certificate means a new DTLS handshake, so the old keys no longer apply.
         if before.is_some_and(|before| before.theirs.fingerprint != fingerprint) {
             self.browser_keys = None;
         }
@@ -70,7 +69,7 @@ impl MediaSession {
             fingerprint: fingerprint.unwrap_or_default(),
             keys: self.browser_keys,
         };
-        // Only an engine that is stopping refuses this, and then the call is ending too.
+        // This fails only if the engine is stopping, in which case the call is ending too.
         let _ = engine.connect_webrtc(leg_key(self.leg), media);
         let mid = both.theirs.mid.clone();
         self.local.web = Some(WebRtcAttributes { mid: mid.or_else(|| both.ours.mid.clone()), ..both.ours.clone() });
@@ -84,8 +83,7 @@ impl MediaSession {
         self.browser_keys
     }
 
-    /// Goes on with the keys of the node before. Without them, or at another address, the next offer names
-    /// another way.
+    /// Resumes with the previous owner's keys. Without them, or at a different address, the next offer restarts ICE.
     pub fn resume_webrtc(&mut self, engine: &Engine, keys: Option<SrtpKeys>) {
         let agreed = self.agreed.as_ref().filter(|agreed| agreed.web.is_some());
         let Some(agreed) = agreed.cloned() else {
@@ -103,17 +101,17 @@ impl MediaSession {
         }
     }
 
-    /// True if the site wants nothing in the clear, and the far end is no browser, which never has that.
+    /// True if the site requires SRTP and the far end is not a browser, whose media is always encrypted.
     pub fn must_be_encrypted(&self) -> bool {
         self.local.protection.is_required() && self.local.web.is_none()
     }
 
-    /// True if the far end may have T.38, which has no encryption and is not known to browsers.
+    /// True if the far end may use T.38, which is unencrypted and not supported by browsers.
     pub fn allows_t38(&self) -> bool {
         !self.local.protection.is_required() && self.local.web.is_none()
     }
 
-    /// True if the far end is a browser that knows another way than ours.
+    /// True if the ICE credentials advertised to the browser differ from our current ones.
     pub(super) fn needs_ice_restart(&self, known: &Media) -> bool {
         let both = known.web.as_ref().zip(self.local.web.as_ref());
         both.is_some_and(|(known, ours)| !known.has_same_ice_credentials(ours))
@@ -133,7 +131,7 @@ mod tests {
     use crate::audio::allowed_hosts::FarEnd;
     use crate::audio::media_policy::MediaPolicy;
 
-    /// The description of a browser with this name in checks, and this byte in its certificate's hash.
+    /// A browser's SDP with this ICE ufrag, and a fingerprint filled with this byte.
     fn browser_with(name: &str, hash: u8) -> String {
         let hash = vec![format!("{hash:02X}"); 32].join(":");
         format!(
@@ -166,7 +164,7 @@ mod tests {
         SrtpKeys { ours: key(1), theirs: key(2), mki: 0 }
     }
 
-    /// Our side in the last description.
+    /// Our WebRTC attributes in the last SDP.
     fn ours(session: &MediaSession) -> WebRtcAttributes {
         let (ours, _) = session.descriptions();
         sdp::parse_webrtc(&ours.expect("described")).expect("for a browser")

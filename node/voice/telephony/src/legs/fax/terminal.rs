@@ -1,6 +1,6 @@
-//! T.38 negotiation for a leg that ends at our own fax modem.
+//! T.38 negotiation for a leg that terminates at the built-in fax modem.
 //!
-//! The modem starts on audio, so nothing is lost if the far end rejects T.38. It follows the session in force.
+//! The modem starts on audio, so nothing is lost if the far end rejects T.38. It then follows the negotiated session.
 
 use std::os::unix::net::UnixDatagram;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ use crate::fax::FaxTransfer;
 /// A re-INVITE is not possible before the ACK, or during another one.
 const RETRY: Duration = Duration::from_millis(500);
 const TRIES: u32 = 6;
-/// The receiver usually offers T.38, so a sender leaves it this long.
+/// The receiver usually offers T.38, so a sender waits this long before offering it.
 const SENDER_DELAY: Duration = Duration::from_millis(1_500);
 
 #[derive(Clone, Copy, Debug)]
@@ -35,7 +35,7 @@ pub(super) fn for_leg(shared: &Shared, leg: LegId) -> Option<FaxTerminal> {
     shared.legs.with_entry(leg, |entry| entry.common.terminal).flatten()
 }
 
-/// Runs the fax of a leg, once. Its end is reported like that of a prompt.
+/// Starts a leg's fax transfer, once. Completion is reported like that of a prompt.
 pub(super) fn start(shared: &Arc<Shared>, leg: LegId) {
     if for_leg(shared, leg).is_some() {
         return;

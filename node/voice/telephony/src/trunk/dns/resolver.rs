@@ -1,7 +1,7 @@
-//! Asks name servers which servers a host has, and at which addresses (RFC 3263 §4, RFC 2782).
+//! Resolves a SIP host to its servers and their addresses (RFC 3263 §4, RFC 2782).
 //!
-//! A host without a port may name its servers in SRV records; otherwise it is the server itself.
-//! NAPTR records are not asked for: of the protocols that have SRV records, UDP comes first.
+//! A host without a port may have SRV records; otherwise it is the server itself. NAPTR is not queried: among the
+//! transports that have SRV records, UDP is preferred.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -20,20 +20,20 @@ use strowger_sip::transport::Protocol;
 
 use super::Host;
 
-/// How long one name server may take to answer, before it or the next one is asked again.
+/// Timeout for one DNS server, before a retry or the next server.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// Servers of a host that are looked up; further ones are not used.
+/// Maximum SRV targets resolved per host.
 const SERVERS_MAX: usize = 16;
-/// Addresses of a server that are used.
+/// Maximum addresses used per server.
 const ADDRESSES_MAX: usize = 8;
 const NO_ADDRESS: &str = "no A or AAAA record";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Servers {
     pub(super) protocol: Protocol,
-    /// The first priority first.
+    /// Sorted by priority.
     list: Vec<Server>,
-    /// SRV records name them. Otherwise the host itself is the only one.
+    /// The servers come from SRV records. Otherwise the host itself is the only one.
     is_named: bool,
 }
 
@@ -46,12 +46,12 @@ struct Server {
 }
 
 impl Servers {
-    /// All addresses, in the order in which they are tried: by priority, and servers of the same
-    /// priority in an order drawn by weight. The same `draw` gives the same order on every node.
+    /// All addresses, in the order in which to try them: by priority, then in weighted random order. The same `seed`
+    /// gives the same order on every node.
     pub(super) fn ordered_addresses(&self, draw: u64) -> Vec<SocketAddr> {
         let groups = self.list.chunk_by(|a, b| a.priority == b.priority);
         let servers = groups.flat_map(|group| {
-            // A server of weight 0 beside others has a very small chance to be first (RFC 2782).
+            // A server with weight 0 keeps a very small chance of being first (RFC 2782).
             let choices =
                 group.iter().map(|server| WeightedEntry { what: server, weight: 1 + 1_000 * u32::from(server.weight) });
             let choices: Vec<WeightedEntry<&Server>> = choices.collect();
@@ -65,16 +65,15 @@ impl Servers {
 
 pub(super) struct DnsAnswer {
     pub(super) servers: Servers,
-    /// How long that holds: the shortest lifetime of the records. `None` if it has to be asked again
-    /// soon, because a part of it could not be learnt.
+    /// The shortest TTL of the records. `None` if the answer is partial and should be retried soon.
     pub(super) lasts: Option<Duration>,
 }
 
-/// A resolver that asks these name servers, or those of this machine if none are given. The hosts
-/// file of this machine comes first in any case. Reads files.
+/// A resolver for these DNS servers, or else the system's. The hosts file always takes precedence. Blocks on file
+/// reads.
 pub(super) fn resolver(servers: &[SocketAddr]) -> Result<TokioResolver, String> {
     let own = servers.is_empty().then(TokioResolver::builder_tokio);
-    // A machine without name servers may still have a hosts file.
+    // A host without DNS servers may still have a hosts file.
     let mut builder = own.and_then(Result::ok).unwrap_or_else(|| {
         let servers = servers.iter().map(|server| {
             let mut config = NameServerConfig::udp_and_tcp(server.ip());
@@ -88,19 +87,18 @@ pub(super) fn resolver(servers: &[SocketAddr]) -> Result<TokioResolver, String> 
     });
     let options = builder.options_mut();
     options.timeout = options.timeout.min(PATIENCE);
-    // Ports that the system gives out are none of SIP or audio.
+    // Ephemeral ports chosen by the OS do not collide with SIP or RTP ports.
     options.os_port_selection = true;
     builder.build().map_err(|why| why.to_string())
 }
 
-/// Looks up the servers of a host. `before` is the last answer: what cannot be learnt now stays as
-/// it was.
+/// Resolves the servers of a host. Parts that fail to resolve keep their values from `previous`.
 pub(super) async fn resolve_servers(
     resolver: &TokioResolver,
     host: &Host,
     before: Option<&Servers>,
 ) -> Result<DnsAnswer, String> {
-    // Encrypted calls are made only where the site says so.
+    // TLS is used only if the site configures it.
     let usual = [Protocol::Udp, Protocol::Tcp];
     let protocols = match &host.protocol {
         Some(wanted) => std::slice::from_ref(wanted),
@@ -112,7 +110,7 @@ pub(super) async fn resolve_servers(
     for protocol in protocols.filter(|_| host.port.is_none()) {
         match services(resolver, host, protocol).await {
             Ok((services, _)) if services.is_empty() => {}
-            // A single root name says that there is no such service (RFC 2782).
+            // A sole target of "." means that the service is unavailable (RFC 2782).
             Ok((services, _)) if services.iter().all(|one| one.target.is_root()) => {
                 takes_none = true;
             }
@@ -122,14 +120,14 @@ pub(super) async fn resolve_servers(
                 return Ok(DnsAnswer { lasts, ..found });
             }
             Err(why) if before.is_some_and(|before| before.is_named) => return Err(words(&why)),
-            // Some name servers refuse records that they do not know.
+            // Some DNS servers reject record types that they do not know.
             Err(_) => is_sure = false,
         }
     }
     if takes_none {
         return Err("its SRV records mark the service as unavailable".to_owned());
     }
-    // Where no record and no URI names another (RFC 3261 §19.1.2).
+    // The default ports (RFC 3261 §19.1.2).
     let is_secure = host.protocol.is_some_and(Protocol::is_secure);
     let usual_port = if is_secure { 5_061 } else { 5_060 };
     let port = host.port.unwrap_or(usual_port);
@@ -140,7 +138,7 @@ pub(super) async fn resolve_servers(
     Ok(DnsAnswer { servers, lasts })
 }
 
-/// The SRV records of a host for SIP over this protocol, and how long they last.
+/// A host's SIP SRV records for this transport, and their TTL.
 async fn services(resolver: &TokioResolver, host: &Host, protocol: Protocol) -> Result<(Vec<SRV>, Duration), NetError> {
     let service = match protocol {
         Protocol::Udp => "_sip._udp",
@@ -162,7 +160,7 @@ async fn services(resolver: &TokioResolver, host: &Host, protocol: Protocol) -> 
     }
 }
 
-/// The addresses of the servers that SRV records name.
+/// Resolves the targets of SRV records.
 async fn servers(
     resolver: &TokioResolver,
     mut services: Vec<SRV>,
@@ -170,7 +168,7 @@ async fn servers(
     before: Option<&Servers>,
 ) -> Result<DnsAnswer, String> {
     services.retain(|one| !one.target.is_root());
-    // An order of its own, so that each node and each look-up has the same list.
+    // Sort, so that every node and every lookup gets the same list.
     let name = |one: &SRV| one.target.to_lowercase().to_string();
     services.sort_by_cached_key(|one| (one.priority, name(one), one.port));
     services.truncate(SERVERS_MAX);
@@ -209,12 +207,12 @@ async fn servers(
     Ok(DnsAnswer { servers, lasts })
 }
 
-/// The addresses of a name, and how long they last.
+/// The A and AAAA addresses of a name, and their TTL.
 async fn addresses(resolver: &TokioResolver, name: &str, port: u16) -> Result<(Vec<SocketAddr>, Duration), String> {
     let name = complete(name);
     let (four, six) = join(resolver.ipv4_lookup(name.as_str()), resolver.ipv6_lookup(name.as_str())).await;
     let none = match &four {
-        // Without an answer about IPv4 nothing is known: almost every carrier has such addresses.
+        // A failed A query fails the lookup, since almost every carrier has IPv4 addresses.
         Err(why) if !why.is_no_records_found() => return Err(words(why)),
         Err(why) => words(why),
         Ok(_) => NO_ADDRESS.to_owned(),
@@ -233,15 +231,14 @@ async fn addresses(resolver: &TokioResolver, name: &str, port: u16) -> Result<(V
     Ok((addresses.collect(), lasts))
 }
 
-/// The shortest lifetime of the records of an answer.
+/// The shortest TTL in an answer.
 fn lifetime(found: &Lookup) -> Duration {
     let records = found.answers().iter();
     let shortest = records.map(|record| record.ttl).min().unwrap_or(0);
     Duration::from_secs(u64::from(shortest))
 }
 
-/// A name with a dot at its end is looked up as it is. Without any dot, it is one of this machine's
-/// own domain.
+/// Appends the root dot. A single-label name is left to the system's search domains.
 fn complete(name: &str) -> String {
     let is_complete = name.ends_with('.') || !name.contains('.');
     let end = if is_complete { "" } else { "." };

@@ -1,4 +1,4 @@
-//! Names asked of a name server on this machine, and the order of their addresses.
+//! DNS resolution and address ordering, against a local DNS server.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use strowger_tests::name_server::NameServer;
 
 use super::*;
 
-/// An exchange whose service addresses are IPv4 addresses.
+/// A site with only IPv4 service addresses.
 const V4: IpFamilies = IpFamilies { four: true, six: false };
 
 fn uri(text: &str) -> Uri {
@@ -17,7 +17,7 @@ fn server() -> NameServer {
     NameServer::start(([127, 0, 0, 1], 0).into())
 }
 
-/// Looks the host of a URI up, as if nothing but `before` were known.
+/// Resolves a URI's host with a fresh resolver and an optional previous answer.
 async fn look_up(server: &NameServer, text: &str, before: Option<&Servers>) -> Result<DnsAnswer, String> {
     let resolver = resolver::resolver(&[server.address()]).expect("a resolver");
     let host = Host::of(&uri(text)).expect("a name");
@@ -47,7 +47,7 @@ async fn port_and_transport_decide_which_records_count() {
         ("sip:streams.test", "TCP 192.0.2.1:5070"),
         ("sip:carrier.test:5080", "UDP 192.0.2.2:5080 192.0.2.3:5080"),
         ("sip:a.carrier.test;transport=tcp", "TCP 192.0.2.1:5060"),
-        // Only `_sips` records are about TLS (RFC 3263 §4.1).
+        // TLS uses only `_sips` records (RFC 3263 §4.1).
         ("sips:carrier.test", "TLS 192.0.2.1:5071"),
         ("sip:a.carrier.test;transport=tls", "TLS 192.0.2.1:5061"),
         ("sip:closed.test", "its SRV records mark the service as unavailable"),
@@ -106,7 +106,7 @@ async fn what_a_name_server_cannot_say_stays_as_it_was() {
     let why = why.map(|_| ()).expect_err("nothing can be said");
     assert!(why.starts_with("the DNS server returned"), "{why}");
     server.be_broken(false);
-    // Of two servers one has lost its address records, and the other has moved.
+    // One server has lost its address records, and the other has moved.
     server.forget();
     server.service("_sip._udp.carrier.test", 60, &both);
     server.host("a.test", 60, &["192.0.2.9"]);

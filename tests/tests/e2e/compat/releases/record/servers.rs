@@ -1,4 +1,4 @@
-//! The far ends of the site's integrations.
+//! Mock servers for the site's integrations.
 
 use std::net::{TcpListener, TcpStream};
 

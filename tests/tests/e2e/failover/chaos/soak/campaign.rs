@@ -14,7 +14,7 @@ use super::workload::{Audit, Nodes, Workload};
 
 const RING: Duration = Duration::from_millis(500);
 const TALK: Duration = Duration::from_millis(1_500);
-/// More leads than this without a call mean that the dialer has stalled.
+/// A larger backlog of undialled leads means that the dialer has stalled.
 const BACKLOG_MAX: usize = 15;
 
 pub struct Campaign {

@@ -1,5 +1,5 @@
-//! T.38 faxes in alternating directions, each with a page of its own. The gateway does not retransmit, so inbound faxes
-//! go to the survivor; outbound ones run on any node.
+//! T.38 faxes in alternating directions, each with a unique page. The gateway does not retransmit, so inbound faxes go
+//! to the survivor; outbound ones run on any node.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -20,9 +20,9 @@ use crate::operations::http_proxy::succeed;
 
 struct Transmission {
     is_inbound: bool,
-    /// Of its bitmap.
+    /// The digest of the page bitmap.
     digest: String,
-    /// How often the gateway got a confirmation, or the page.
+    /// How many times the gateway received a confirmation (inbound) or the page (outbound).
     completions: usize,
     span: [Instant; 2],
 }

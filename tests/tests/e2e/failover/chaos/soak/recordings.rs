@@ -12,9 +12,9 @@ use super::stored::Stored;
 use super::workload::{Audit, Nodes, Workload};
 use crate::failover::chaos::load::Served;
 
-/// Each takes 50 messages from unauthenticated callers, which is enough for ten hours.
+/// Each mailbox accepts 50 messages from unauthenticated callers, so these last for ten hours.
 pub const MAILBOXES: Range<usize> = 6_000..6_100;
-/// The greeting, the beep and the message.
+/// Covers the greeting, the beep and the message.
 const TALK: Duration = Duration::from_secs(7);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 const VOICEMAIL_MS_MIN: u64 = 4_000;

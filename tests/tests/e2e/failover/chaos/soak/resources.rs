@@ -1,8 +1,9 @@
 //! Leak checks on the survivor.
 //!
 //! Three bounded caches take hours to fill and would hide a leak: the store's, the SIP traces and SQLite's page cache.
-//! The heap without them must be flat twice: as a trend under load, which also finds what is freed only when traffic
-//! stops, and between the idle periods after the warm-up and at the end, which also finds a single step.
+//! The heap excluding them must be flat in two measurements: the trend under load, which also catches memory that is
+//! freed only when traffic stops, and the difference between the idle periods after the warm-up and at the end, which
+//! also catches a one-off step.
 
 use std::fmt;
 use std::fs;
@@ -20,7 +21,8 @@ const MIB: f64 = 1_048_576.0;
 const HEAP_GROWTH_MIB_MAX: f64 = 4.0;
 /// Pooled connections come and go. A leak of one task or socket per kill exceeds this.
 const HANDLE_GROWTH_MAX: f64 = 10.0;
-/// The growth of resident memory beyond the allocated bytes, as a share of them: fragmentation, or leaked mappings.
+/// The growth of resident memory beyond the allocated bytes, as a proportion of them: fragmentation, or leaked
+/// mappings.
 const OVERHEAD_GROWTH_MAX: f64 = 0.1;
 /// Legs are released after 64 · T1, and idle connections within this time.
 const SETTLING_TIME: Duration = Duration::from_secs(90);
@@ -35,9 +37,9 @@ pub struct Usage {
     ports: f64,
     actors: f64,
     tasks: f64,
-    /// Without files, of which the store has as many as its data needs.
+    /// Excludes files, whose number grows with the store's data.
     descriptors: f64,
-    /// Allocated memory without the caches.
+    /// Allocated memory, excluding the caches.
     pub heap_mib: f64,
     /// The store's buffers and caches, the SIP traces, and SQLite's page cache.
     caches_mib: [f64; 3],
@@ -45,7 +47,7 @@ pub struct Usage {
 }
 
 impl Usage {
-    /// The usage without traffic. Unless it `settles` first, it includes legs that have just ended.
+    /// Usage while idle. Unless `settle` is set, it still includes legs that have just ended.
     pub fn idle(cluster: &Apart, settles: bool) -> Self {
         let mut end = Instant::now();
         if settles {
@@ -143,8 +145,8 @@ fn number_after(text: &str, prefix: &str) -> Option<f64> {
     rest.split_whitespace().next()?.parse().ok()
 }
 
-/// An estimate, since no gauge has it: the reporting feed has written every page, so all are cached up to the limit.
-/// The page count is at offset 20 of the WAL index; the database file lags until a checkpoint.
+/// An estimate, since no gauge reports it: the reporting feed has written every page, so all are cached up to the
+/// limit. The page count is at offset 20 of the WAL index; the database file lags until a checkpoint.
 fn page_cache_bytes(cluster: &Apart) -> Option<f64> {
     let index = fs::read(cluster.file(&format!("n{SURVIVOR}/data/reporting/reporting.db-shm"))).ok()?;
     let pages = u32::from_ne_bytes(*index.get(20..)?.first_chunk()?);

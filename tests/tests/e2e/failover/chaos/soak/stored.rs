@@ -1,4 +1,4 @@
-//! Everything that a cluster has stored of the traffic, read through its API.
+//! All traffic data that a cluster has stored, read through its API.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use super::recordings::MAILBOXES;
 use crate::conversation::email::field;
 use crate::fax::server::pages;
 
-/// Rows by kind. Those with a file also have a digest of its content.
+/// Rows by kind. Rows that have a file also carry a digest of its content.
 pub struct Stored(pub BTreeMap<&'static str, Vec<Value>>);
 
 impl Stored {
@@ -68,7 +68,7 @@ fn add_audio(api: &Api, route: &str, rows: &mut [Value]) {
         // The download marks a voicemail as heard, and a restored node has the only copy.
         row["heard_at"].take();
         row["copies"].take();
-        // It is committed a few seconds after the call. The digest covers it.
+        // The length is committed a few seconds after the call, and the digest covers it anyway.
         row["length_ms"].take();
     }
 }

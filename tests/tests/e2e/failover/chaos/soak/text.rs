@@ -1,5 +1,5 @@
-//! E-mail, SMS, web chat and a messenger. In each contact a new customer writes, is routed to an agent and gets a reply,
-//! and the conversation is closed.
+//! E-mail, SMS, web chat and a messenger. In each contact a new customer sends a message, is routed to an agent and
+//! gets a reply, and the conversation is closed.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Shutdown, TcpStream};
@@ -81,7 +81,7 @@ trait FarEnd: Send + 'static {
 
     fn account_keys(&self) -> String;
 
-    /// Repeats the message of customer `n` until it is acknowledged.
+    /// Resends customer `n`'s message until it is acknowledged.
     fn ask(&mut self, n: usize, text: &str, nodes: &Nodes);
 
     /// Waits for the reply, if the customer has to fetch it.
@@ -110,7 +110,8 @@ impl<F: FarEnd> Workload for Conversations<F> {
         F::CHANNEL
     }
 
-    /// Unless it is `interruptible`, a conversation shows its agent as talking, which the checks take for a stuck call.
+    /// Without `interruptible`, a conversation shows its agent as talking, which the checks would report as a stuck
+    /// call.
     fn site_sections(&self) -> String {
         let (name, device, keys) = (F::CHANNEL, agents_device(), self.far_end.account_keys());
         format!(
@@ -194,7 +195,7 @@ impl FarEnd for Smsc {
     }
 
     fn ask(&mut self, n: usize, text: &str, _: &Nodes) {
-        // Other last digits select faults of the SMSC.
+        // A non-zero last digit triggers a fault in the mock SMSC.
         let from = format!("+4915112{n:05}0");
         let pdu = json!({"text": text, "data_coding": 8, "receipted_message_id": format!("m{n}")});
         eventually(2 * DEADLINE, text, || self.offer("main", &from, pdu.clone()).then_some(()));

@@ -1,4 +1,4 @@
-//! Runs each workload on a thread of its own, one contact at a time.
+//! Runs each workload on its own thread, one contact at a time.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};

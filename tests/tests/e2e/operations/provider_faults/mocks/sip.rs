@@ -1,4 +1,5 @@
-//! A carrier whose callees answer at once, and hang up a second later. It is healthy if the cell's provider is a bot.
+//! A carrier whose callees answer immediately and hang up a second later. It injects no faults if the cell's provider
+//! is a bot.
 
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, UdpSocket};

@@ -1,4 +1,4 @@
-//! One call of the history: its summary, timeline, notes and legs.
+//! The call detail page: summary, timeline, notes and legs.
 
 use strowger_api::{Cdr, Timestamp};
 use strowger_background::reporting::format::{NONE, translator};
@@ -8,7 +8,7 @@ use strowger_service::reader::Reader;
 
 use super::{heads, label, local, row};
 
-/// Turns the history page into that of one call, which is already masked.
+/// Fills the document with the details of one call, which is already masked.
 pub(super) fn fill(document: &mut Document, reader: &Reader, call: &Cdr, language: Language) {
     let (t, zone) = (translator(language), reader.zone());
     let time =

@@ -1,4 +1,4 @@
-//! Which chat a request is for, whether its origin is allowed, and the address that its rate limits apply to.
+//! Resolves a request's chat, checks its origin, and determines the client address for rate limiting.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -73,7 +73,7 @@ impl Client {
         self.context.site().map_err(|_| unknown(self.account.name()))
     }
 
-    /// The current settings. A site change may have removed them.
+    /// The chat's current settings. Fails if a site change has removed the chat.
     pub(super) fn spec(&self) -> Result<AccountSpec, ApiError> {
         self.site()?.accounts.get(&self.account).cloned().ok_or_else(|| unknown(self.account.name()))
     }
@@ -98,7 +98,7 @@ fn unknown(name: &str) -> ApiError {
     ApiError::new(code::CHAT_NOT_ENABLED, format!("no chat named \"{name:.100}\""), next)
 }
 
-/// The last hop that is not a trusted proxy. Earlier entries of X-Forwarded-For are the client's own claims.
+/// The last hop that is not a trusted proxy. Earlier X-Forwarded-For entries are client-controlled.
 fn client_address(peer: IpAddr, headers: &HeaderMap, proxies: &[IpNet]) -> IpAddr {
     let lines = headers.get_all("x-forwarded-for").iter();
     let mut hops = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b',')).map(|hop| {
@@ -135,8 +135,8 @@ fn is_hosted_page(context: &NodeContext, site: &Site, headers: &HeaderMap) -> bo
     })
 }
 
-/// The nodes, for a client that addresses one of them directly. A DNS name fails over by itself, and its visitors
-/// learn no internal address.
+/// The node addresses, for a client that connects to one directly. A DNS name provides its own failover, so its
+/// visitors are not given internal addresses.
 pub(super) fn failover_nodes(context: &NodeContext, headers: &HeaderMap) -> Vec<IpAddr> {
     let nodes = pages::node_addresses(context);
     let host = uri_in(headers, header::HOST).as_ref().and_then(address_of);

@@ -1,6 +1,6 @@
 //! Web chat for anonymous visitors: the widget, a hosted page, the WebSocket, and file transfers.
 //!
-//! A visitor is known only by a random secret, whose hash is the address of the conversation. Nothing here reads the
+//! A visitor is identified only by a random secret, whose hash is the conversation's address. Nothing here reads the
 //! CRM, so a claimed name or e-mail address reveals nothing.
 
 mod admission;

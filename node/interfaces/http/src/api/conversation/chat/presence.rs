@@ -11,7 +11,7 @@ use strowger_service::conversation::presence_monitor::VISITOR_TTL;
 use super::protocol::Hint;
 use crate::limits;
 
-/// A restarted node learns the page within this time.
+/// The page URL is re-reported at this interval, so that a restarted node recovers it.
 const PAGE_REPEAT: Duration = Duration::from_secs(15);
 
 pub(super) struct Reporter<'a> {
@@ -26,7 +26,7 @@ impl<'a> Reporter<'a> {
         Self { context, chat: None, page: page.map(page_url), page_reported: None }
     }
 
-    /// Keeps the visitor's open chat connected.
+    /// Marks the visitor of the open chat as connected.
     pub(super) fn heartbeat(&mut self, chat: Option<InteractionId>) {
         if std::mem::replace(&mut self.chat, chat) != chat {
             self.page_reported = None;
@@ -54,7 +54,7 @@ impl<'a> Reporter<'a> {
     }
 }
 
-/// Queries and fragments often hold tokens or personal data.
+/// Strips the query and fragment, which often hold tokens or personal data.
 fn page_url(url: &str) -> String {
     let mut url = url.split(['?', '#']).next().unwrap_or_default().replace(char::is_control, "");
     url.truncate(url.floor_char_boundary(limits::CHAT_PAGE_URL_BYTES));

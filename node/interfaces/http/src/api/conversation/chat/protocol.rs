@@ -10,7 +10,7 @@ pub(super) struct Hello {
     #[serde(default)]
     pub after: String,
     pub page: Option<String>,
-    /// The client answers WebSocket pings, so its silence means that it has gone.
+    /// The client answers WebSocket pings, so missing pongs mean that it has disconnected.
     #[serde(default)]
     pub ping: bool,
 }

@@ -1,4 +1,5 @@
-//! One visitor's WebSocket. Nothing is buffered for it: messages are read from the rows after its cursor.
+//! A visitor's WebSocket. Nothing is buffered per socket: messages are read from the stored rows after the visitor's
+//! cursor.
 
 use axum::body::Bytes;
 use axum::extract::ws::{Message, WebSocket};
@@ -56,7 +57,7 @@ async fn follow(socket: &mut WebSocket, context: &NodeContext, mut visitor: Visi
     let (mut last_heard, mut heartbeat) = (Instant::now(), Instant::now() + limits::CHAT_HEARTBEAT);
     let mut drained = Instant::now();
     loop {
-        // An isolated node would keep the visitor from the replies.
+        // On a partitioned node the visitor would miss replies, so disconnect.
         context.require_quorum().await?;
         let mut subscription = context.conversations.subscribe(WakeTopic::Conversation(visitor.conversation()));
         let (frames, has_more) = visitor.updates().await?;
@@ -107,7 +108,7 @@ async fn ping(socket: &mut WebSocket, last_heard: Instant) -> Result<(), End> {
 }
 
 async fn respond(socket: &mut WebSocket, visitor: &Visitor, Request { id, action }: Request) -> Result<(), End> {
-    // A callback that is granted hours later would surprise the visitor.
+    // A callback request retried and accepted hours later would surprise the visitor.
     let may_retry = !matches!(action, Action::Callback { .. });
     let Err(refused) = visitor.handle(&id, action).await else {
         return send(socket, &Frame::Ack { id }).await;

@@ -1,4 +1,4 @@
-//! What a visitor may see and do: only its own conversations, without internal notes or agent ids.
+//! Visitor operations. A visitor sees only their own conversations, without internal notes or agent ids.
 
 mod picture;
 
@@ -25,7 +25,7 @@ use super::admission::Client;
 use super::protocol::{Action, Frame, NewMessage};
 use crate::limits;
 
-/// The message header with the request id, by which the widget recognises its own message.
+/// The message header carrying the request id, which lets the widget recognise its own messages.
 const REQUEST_ID: &str = "request-id";
 /// The author of the note that holds the survey comment.
 const SURVEY: &str = "visitor survey";
@@ -41,7 +41,7 @@ impl Visitor {
     pub(super) fn new(client: Client, secret: &str, after: &str) -> Result<Self, ApiError> {
         check_length("visitor", secret, 32, 128)?;
         let cursor = if after.is_empty() { MessageId::default() } else { parse_cursor(after)? };
-        // Letters only, because masking and erasure take long runs of digits for phone numbers.
+        // Letters only, because masking and erasure would treat long digit runs as phone numbers.
         let hash: String = secret_hash(secret).iter().map(|byte| char::from(b'a' + byte % 26)).collect();
         Ok(Self { client, address: format!("visitor-{hash}"), cursor })
     }
@@ -51,7 +51,7 @@ impl Visitor {
         self.cursor.conversation
     }
 
-    /// That conversation, if it is this visitor's and has not ended.
+    /// The current conversation, if it belongs to this visitor and has not ended.
     pub(super) fn open_chat(&self) -> Option<InteractionId> {
         let state = self.client.context.state.read();
         let row = state.conversations.get(&self.conversation())?;
@@ -64,7 +64,7 @@ impl Visitor {
         let row = self.row(self.conversation()).await?;
         let mut frames = Vec::new();
         if let Some(row) = row.as_ref().filter(|row| row.messages > self.cursor.seq) {
-            // The state in memory is ahead of the stored messages.
+            // The in-memory state may be ahead of the stored messages.
             let index = self.client.context.state.read().meta.index;
             conversation::wait_readable(&self.client.context, index).await;
             let page = conversation::messages(&self.client.context, row.id, self.cursor.seq, limits::CHAT_PAGE).await?;
@@ -75,7 +75,7 @@ impl Visitor {
                 return Ok((frames, true));
             }
         }
-        // A message that crossed the agent's close has started another conversation.
+        // A message that raced with the agent's close has started a new conversation.
         if row.as_ref().is_none_or(has_ended)
             && let Some(next) = self.latest().await?.filter(|next| next.id > self.conversation())
         {
@@ -112,7 +112,7 @@ impl Visitor {
         state.account_is_open(tenant, account) && state.account_is_staffed(tenant, account)
     }
 
-    /// A conversation, if it is this visitor's.
+    /// Loads a conversation, if this visitor may see it.
     async fn row(&self, id: InteractionId) -> Result<Option<ConversationRow>, ApiError> {
         let context = &self.client.context;
         let mut row = context.state.read().conversations.get(&id).cloned();
@@ -149,7 +149,7 @@ impl Visitor {
         conversation::download(context, message.content.attachments.get(index).ok_or_else(missing)?.id).await
     }
 
-    /// Returns after the commit.
+    /// Handles a request, returning once it is committed.
     pub(super) async fn handle(&self, id: &str, action: Action) -> Result<(), ApiError> {
         self.client.count_request()?;
         check_length("id", id, 1, 64)?;
@@ -216,7 +216,7 @@ impl Visitor {
         let command = Command::WebCallback(WebCallback { tenant: tenant.clone(), account: account.clone(), number });
         match context.commit(&command).await {
             Err(ApiError(fault)) if fault.code == code::REFUSED => {
-                // The reason could reveal that somebody else has asked for this number.
+                // The actual reason could reveal that another visitor has requested a callback to this number.
                 tracing::warn!(code = code::CHAT_CALLBACK, %account, why = %fault.what, "callback request refused");
                 Err(refused("this number cannot be called back".to_owned()))
             }

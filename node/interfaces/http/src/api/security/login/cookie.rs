@@ -40,13 +40,13 @@ pub(super) fn set_session(token: &str, origin: Option<&str>) -> (HeaderName, Str
 /// The token in the session cookie.
 ///
 /// # Errors
-/// If another site may have made the browser send the request.
+/// Fails if the request may be cross-site.
 pub fn session(request: &Request) -> Result<Option<&str>, ApiError> {
     let headers = request.headers();
     let Some(token) = read(headers, SESSION) else {
         return Ok(None);
     };
-    // Other sites may link to pages, but not to the API, where some reads have effects.
+    // Other sites may link to pages, but not to the API, where some reads have side effects.
     let is_link = is_navigation(request) && !request.uri().path().starts_with("/v1/");
     if !request.method().is_safe() {
         require_own_page(headers)?;
@@ -56,12 +56,12 @@ pub fn session(request: &Request) -> Result<Option<&str>, ApiError> {
     Ok(Some(token))
 }
 
-/// True if a browser opens the URL as a page.
+/// True for a top-level browser navigation.
 pub fn is_navigation(request: &Request) -> bool {
     request.method().is_safe() && header_text(request.headers(), "sec-fetch-dest") == Some("document")
 }
 
-/// True if the request has the header that pages send and HTML forms cannot.
+/// True if the request has the custom header that our pages send and HTML forms cannot.
 pub(super) fn is_from_page(headers: &HeaderMap) -> bool {
     header_text(headers, "x-requested-with") == Some("strowger")
 }

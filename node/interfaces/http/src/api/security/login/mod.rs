@@ -24,7 +24,7 @@ use strowger_service::security::principal::unauthorized;
 
 use crate::api::listen::Peer;
 
-/// Bytes of an unauthenticated request body: enough for the longest password in JSON escapes.
+/// Body limit for unauthenticated requests: enough for the longest password, fully JSON-escaped.
 const BODY_BYTES_MAX: usize = 8 << 10;
 /// Lifetime of a cookie with a reader token: wallboards run unattended.
 const WALLBOARD_COOKIE_MS: u64 = 365 * strowger_model::limits::DAY_MS;
@@ -65,7 +65,7 @@ pub fn public_routes(operations: Router<ApiState>) -> Router<ApiState> {
         .route_layer(middleware::map_response(mark_private))
 }
 
-/// Keeps a response out of caches, and exempts it from masking: its names and digits are not a caller's.
+/// Marks a response as uncacheable and exempt from masking, since it contains no caller data.
 pub(crate) async fn mark_private(mut response: Response) -> Response {
     response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     response.extensions_mut().insert(MaskExempt);
@@ -108,7 +108,7 @@ struct OptionsRequest {
     invitation: Option<String>,
 }
 
-/// Tells a page whether to offer single sign-on, and whose invitation it has.
+/// Returns whether single sign-on is available, and the user that an invitation belongs to.
 async fn options(Bypass(context): Bypass, Body(request): Body<OptionsRequest>) -> Result<Json<Value>, ApiError> {
     let user = request.invitation.map(|secret| login::invited_user(&context, &secret)).transpose()?;
     let (sso, name) = (context.logins.provider.get().is_some(), user.map(|user| user.access.name));

@@ -1,4 +1,4 @@
-//! The browser's side of single sign-on: the redirects to and from the identity provider.
+//! Single sign-on: the browser redirects to and from the identity provider.
 
 use axum::Json;
 use axum::extract::{ConnectInfo, Query};

@@ -266,14 +266,15 @@ pub(super) async fn store_pin(
 }
 
 fn invitation(reader: &Reader, headers: &HeaderMap, user: String, secret: &str) -> api::UserInvitation {
-    // A fragment is not sent, so proxies do not log it and mail scanners do not use it up.
+    // The secret goes in the fragment, which is never sent, so proxies cannot log it and mail scanners cannot consume
+    // it.
     let link = format!("{}/invite#{secret}", origin(reader, headers));
     let expires_at = reader.now().plus(INVITATION_MS).into();
     let agent_number = reader.get::<UserRow>(&user).and_then(|row| row.agent_number);
     api::UserInvitation { user, link, expires_at, warning: None, agent_number }
 }
 
-/// The origin under which other people reach the cluster.
+/// The origin at which users on other hosts reach the cluster.
 fn origin(reader: &Reader, headers: &HeaderMap) -> String {
     if let Some(web) = &reader.site().unwrap_or_default().web {
         return web.origin();

@@ -1,4 +1,4 @@
-//! A visitor's picture. Every limit but the file's type and size is checked before the body is read.
+//! Picture uploads by visitors. All limits except file type and size are checked before the body is read.
 
 use axum::body::{Body, Bytes, to_bytes};
 use strowger_model::conversation::{ConversationParty, InboundMessage, MessageContent, MessageId, MessageSender, read};
@@ -30,7 +30,7 @@ impl Visitor {
         let _permit = context.chat.upload(client.address, chat)?;
         let sent = read_blocking(context, move |rows| picture_ids(rows, chat)).await?;
         if sent.contains(&id) {
-            // A client that is still writing would miss the response.
+            // Drain the body, or a client that is still uploading would miss the response.
             return read_body(body).await.map(drop);
         }
         let max = client.pictures_per_chat()?;
@@ -86,7 +86,7 @@ async fn read_body(body: Body) -> Result<Bytes, ApiError> {
     Err(refused(&what, "send a smaller picture"))
 }
 
-/// The extension follows the content, so that an agent's download opens only as a picture.
+/// Derives the extension from the content, so that an agent's download can only open as an image.
 fn file_name(claimed: &str, extension: &str) -> String {
     let stem = claimed.rsplit_once('.').map_or(claimed, |(stem, _)| stem);
     let stem: String =
